@@ -100,12 +100,12 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
         }
     }
 
-    [LoggerMessage(EventId = 100, Message = "{Activity} has failed and starts again: {Reason}")]
+    [LoggerMessage(EventId = 100, Message = "{Activity} failed and is restarting: {Reason}")]
     private partial void LogFailed(LogLevel level, string activity, string reason, Exception? error);
 
-    [LoggerMessage(101, LogLevel.Error, "{Activity} goes on, but {Step} has failed")]
+    [LoggerMessage(101, LogLevel.Error, "{Activity} continues, but {Step} failed")]
     private partial void LogStepFailed(string activity, string step, Exception error);
 
-    [LoggerMessage(102, LogLevel.Warning, "{Activity} has failed while it was stopping")]
+    [LoggerMessage(102, LogLevel.Warning, "{Activity} failed while stopping")]
     private partial void LogFailedWhileStopping(string activity, Exception error);
 }

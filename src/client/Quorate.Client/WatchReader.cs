@@ -239,7 +239,7 @@ internal sealed class WatchReader : IDisposable
         {
             _ = next.ContinueWith(static ended => ended.Exception, CancellationToken.None,
                 TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw new TimeoutException("the member gives no answer");
+            throw new TimeoutException("the member does not respond");
         }
     }
 

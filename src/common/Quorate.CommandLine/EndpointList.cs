@@ -68,7 +68,7 @@ public static class EndpointList
         {
             var endpoint = ClientEndpoint.Parse(text);
             return endpoint.IsUnix || endpoint.Port > 0 ? endpoint.ToString() : throw CommandException.BadArguments(
-                $"{GoText.Quote(text)} is no endpoint: \"0\" is no port: it must be a number from 1 to 65535");
+                $"{GoText.Quote(text)} is not a valid endpoint: \"0\" is not a valid port: it must be a number from 1 to 65535");
         }
         catch (ArgumentException error)
         {

@@ -67,7 +67,7 @@ internal static class Moments
         }
 
         return InLocalZone(plain, zone, time.LocalTimeZone) ?? throw CommandException.BadArguments(zone is null
-            ? $"--{flag} {text} says no zone: add Z for UTC, or an offset such as +02:00"
+            ? $"--{flag} {text} has no time zone: add Z for UTC, or an offset such as +02:00"
             : $"--{flag} {text}: {zone} is not this host's zone at that time, so write an offset such as +02:00 in its place");
     }
 

@@ -82,7 +82,7 @@ internal sealed class ClientEndpoint
         port ??= colon < 0 ? DefaultPort : "";
         if ((colon < 0 || port.Length > 0) && !ushort.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out _))
         {
-            throw Invalid(text, $"\"{port}\" is no port: it must be a number from 1 to 65535");
+            throw Invalid(text, $"\"{port}\" is not a valid port: it must be a number from 1 to 65535");
         }
 
         string address = port.Length == 0 ? Bracket(host) : $"{Bracket(host)}:{port}";
@@ -166,5 +166,5 @@ internal sealed class ClientEndpoint
 
     private static string Bracket(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
 
-    private static ArgumentException Invalid(string text, string cause) => new($"\"{text}\" is no endpoint: {cause}");
+    private static ArgumentException Invalid(string text, string cause) => new($"\"{text}\" is not a valid endpoint: {cause}");
 }

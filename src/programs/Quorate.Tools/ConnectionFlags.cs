@@ -39,7 +39,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         .Add("command-timeout", FlagSet.Kind.Duration, commandTimeout, "Timeout for each short request, such as a get or a put")
         .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
             "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings")
-        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping is not answered within this time")
+        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping gets no response within this time")
         .Add("max-request-bytes", FlagSet.Kind.Bytes, "0", "Largest request to send, in bytes; 0 means no limit in the client")
         .Add("max-recv-bytes", FlagSet.Kind.Bytes, "0", "Largest response to accept, in bytes; 0 means no limit")
         .Add("insecure-transport", FlagSet.Kind.Boolean, "true",

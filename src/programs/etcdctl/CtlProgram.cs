@@ -17,7 +17,7 @@ internal static class CtlProgram
     private static readonly IReadOnlyList<CommandSection> s_sections =
     [
         new("Key-value commands",
-            ("compaction", "Discards the history before a revision"),
+            ("compaction", "Discards the revision history before a revision"),
             ("del", "Deletes a key or the range of keys [key, range_end)"),
             ("get", "Gets a key or the range of keys [key, range_end)"),
             ("lease", "Grants, renews, inspects and revokes leases"),

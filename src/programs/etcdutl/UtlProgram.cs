@@ -19,7 +19,7 @@ internal static class UtlProgram
             ("check", "Checks whether a given etcd version can start with an existing data directory"),
             ("completion", "Generates a completion script for a shell"),
             ("defrag", "Defragments the database of a stopped member"),
-            ("hashkv", "Prints the hash of the key-value history in a database file"),
+            ("hashkv", "Prints the hash of the revision history in a database file"),
             ("help", "Prints the help for a command"),
             ("migrate", "Changes the storage version of a data directory, so that another etcd version can use it"),
             ("recover", "Recovers a cluster that has lost its quorum"),
@@ -34,12 +34,12 @@ internal static class UtlProgram
     [
         new("backup accept", "<backup> <history>",
             "Confirms that the backed-up cluster was wiped or replaced on purpose, so that backup files from before that event "
-            + "may expire. After such an event, the backup continues in a new series of files, called a history. Pass the name "
-            + "of the newest history, as shown by \"backup list\"",
+            + "may expire. After such an event, the backup continues in a new series. Pass the name of "
+            + "the newest series, as shown by \"backup list\"",
             "etcdutl backup accept /backup/etcd history-0002", StoreFlags.Add, BackupAcceptCommand.Run),
         new("backup extract", "<backup> <name> <output>",
             "Copies one of a backup's files, such as a snapshot, to a local file, and decrypts and decompresses the copy",
-            "etcdutl backup extract /backup/etcd history-0001/base-000000000042.db snapshot.db",
+            "etcdutl backup extract /backup/etcd history-0001/base-000000000042-00000001.db snapshot.db",
             StoreFlags.Add, BackupExtractCommand.Run),
         new("backup list", "<backup>", "Lists the revisions and points in time that can be restored from a backup",
             "etcdutl backup list /backup/etcd", StoreFlags.Add, BackupListCommand.Run),
@@ -65,7 +65,7 @@ internal static class UtlProgram
             "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
         new("defrag", "", "Defragments the database of a stopped member", "etcdutl defrag --data-dir m1.etcd",
             DataDirectoryCommands.DefragmentFlags, DataDirectoryCommands.Defragment),
-        new("hashkv", "<filename>", "Prints the hash of the key-value history in a database file", "etcdutl hashkv backup.db",
+        new("hashkv", "<filename>", "Prints the hash of the revision history in a database file", "etcdutl hashkv backup.db",
             HashKvCommand.Flags, HashKvCommand.Run),
         new("help", "[command]", "Prints the help for a command", "etcdutl help snapshot restore", HelpText.Flags,
             context => Print(HelpText.For(Table!, context.Flags, context.Arguments))),

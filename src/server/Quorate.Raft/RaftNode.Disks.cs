@@ -120,7 +120,7 @@ public sealed partial class RaftNode
         if (_configuration.Voters.Vote(isFaster) == VoteResult.Won)
         {
             ulong best = HandOver(id => isFaster[id]);
-            Log($"{Id:x} [term {_term}] hands over to {best:x}: its disk has not answered for {_stalledTicks} ticks");
+            Log($"{Id:x} [term {_term}] hands over to {best:x}: its disk has not responded for {_stalledTicks} ticks");
         }
     }
 

@@ -29,7 +29,7 @@ public sealed partial class MemberMetrics
         field ??= Count("etcd_network_client_grpc_received_bytes_total", "Bytes of requests that came from clients.");
 
     public Counter ClientSentBytes =>
-        field ??= Count("etcd_network_client_grpc_sent_bytes_total", "Bytes of answers sent to clients.");
+        field ??= Count("etcd_network_client_grpc_sent_bytes_total", "Bytes of responses sent to clients.");
 
     public Counter PeerSentBytes(ulong to) => _peerSent!.With(Id(to));
 
@@ -89,7 +89,7 @@ public sealed partial class MemberMetrics
             "Messages that could not be sent to a peer.", "To");
         _peerReceiveFailures = _registry.Counters("etcd_network_peer_received_failures_total",
             "Failures of receiving from a peer.", "From");
-        _roundTrips = _registry.Histograms("etcd_network_peer_round_trip_time_seconds", "Time of a round trip to a peer.",
+        _roundTrips = _registry.Histograms("etcd_network_peer_round_trip_time_seconds", "Duration of a round trip to a peer.",
             Histogram.Doubling(0.0001, 16), "To");
         _activePeers = _registry.Gauges("etcd_network_active_peers", "1 for a peer that is connected.", "Local", "Remote");
         _disconnects = _registry.Counters("etcd_network_disconnected_peers_total", "Connections to a peer that were lost.",
@@ -99,18 +99,18 @@ public sealed partial class MemberMetrics
         _snapshotsSent = _registry.Counters("etcd_network_snapshot_send_success", "Databases sent to a peer.", "To");
         _snapshotSendFailures = _registry.Counters("etcd_network_snapshot_send_failures",
             "Databases that could not be sent to a peer.", "To");
-        _snapshotsInFlight = _registry.Gauges("etcd_network_snapshot_send_inflights_total", "Databases on their way to a peer.",
+        _snapshotsInFlight = _registry.Gauges("etcd_network_snapshot_send_inflights_total", "Databases in flight to a peer.",
             "To");
         _snapshotSendTimes = _registry.Histograms("etcd_network_snapshot_send_total_duration_seconds",
-            "Time of sending a database.", s_transfer, "To");
+            "Duration of sending a database.", s_transfer, "To");
         _snapshotsReceived = _registry.Counters("etcd_network_snapshot_receive_success", "Databases received from a peer.",
             "From");
         _snapshotReceiveFailures = _registry.Counters("etcd_network_snapshot_receive_failures",
-            "Databases that did not arrive whole.", "From");
+            "Databases that arrived incomplete.", "From");
         _snapshotsArriving = _registry.Gauges("etcd_network_snapshot_receive_inflights_total",
             "Databases that are arriving from a peer.", "From");
         _snapshotReceiveTimes = _registry.Histograms("etcd_network_snapshot_receive_total_duration_seconds",
-            "Time of receiving a database.",
+            "Duration of receiving a database.",
             s_transfer, "From");
     }
 }

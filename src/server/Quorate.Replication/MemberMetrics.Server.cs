@@ -18,10 +18,10 @@ public sealed partial class MemberMetrics
 
     /// <summary>How often this member has learned of a new leader.</summary>
     public Counter LeaderChanges =>
-        field ??= Count("etcd_server_leader_changes_seen_total", "Changes of the leader that were seen.");
+        field ??= Count("etcd_server_leader_changes_seen_total", "Leader changes seen.");
 
     public Counter HeartbeatFailures =>
-        field ??= Count("etcd_server_heartbeat_send_failures_total", "Heartbeats that left too late.");
+        field ??= Count("etcd_server_heartbeat_send_failures_total", "Heartbeats that were sent late.");
 
     public Counter SlowApplies => field ??= Count("etcd_server_slow_apply_total", "Requests that took too long to apply.");
 
@@ -37,19 +37,19 @@ public sealed partial class MemberMetrics
     public Counter FailedProposals =>
         field ??= Count("etcd_server_proposals_failed_total", "Proposals that were refused or timed out.");
 
-    public Counter HealthSuccesses => field ??= Count("etcd_server_health_success", "Checks of health that passed.");
+    public Counter HealthSuccesses => field ??= Count("etcd_server_health_success", "Health checks that passed.");
 
-    public Counter HealthFailures => field ??= Count("etcd_server_health_failures", "Checks of health that failed.");
+    public Counter HealthFailures => field ??= Count("etcd_server_health_failures", "Health checks that failed.");
 
     public Counter Promotions => field ??= Count("etcd_server_learner_promote_successes", "Learners promoted by this leader.");
 
-    public Counter ExpiredLeases => field ??= Count("etcd_debugging_server_lease_expired_total", "Leases that ran out.");
+    public Counter ExpiredLeases => field ??= Count("etcd_debugging_server_lease_expired_total", "Leases that expired.");
 
     internal Counter HashComparisons =>
         field ??= Count("quorate_divergence_hash_comparisons_total", "Hashes of peers that were compared with this member's.");
 
     internal Counter HashMismatches =>
-        field ??= Count("quorate_divergence_hash_mismatches_total", "Those of the compared hashes that were not the same.");
+        field ??= Count("quorate_divergence_hash_mismatches_total", "Compared hashes that differed.");
 
     public void CountHealth(bool isHealthy) => (isHealthy ? HealthSuccesses : HealthFailures).Add();
 
@@ -78,11 +78,11 @@ public sealed partial class MemberMetrics
     {
         _ = (LeaderChanges, HeartbeatFailures, SlowApplies, SlowReads, FailedReads, SnapshotsApplying, FailedProposals);
         _ = (HealthSuccesses, HealthFailures, Promotions, ExpiredLeases, HashComparisons, HashMismatches);
-        _applyTimes = _registry.Histograms("etcd_server_apply_duration_seconds", "Time of applying a request.",
+        _applyTimes = _registry.Histograms("etcd_server_apply_duration_seconds", "Duration of applying a request.",
             Histogram.Doubling(0.0001, ApplyBuckets), "op", "success", "version");
-        _rangeTimes = _registry.Histograms("etcd_server_range_duration_seconds", "Time of reading a range.",
+        _rangeTimes = _registry.Histograms("etcd_server_range_duration_seconds", "Duration of reading a range.",
             Histogram.Doubling(0.0001, ApplyBuckets), "success");
-        _requestTimes = _registry.Histograms("etcd_server_request_duration_seconds", "Time of a whole request.",
+        _requestTimes = _registry.Histograms("etcd_server_request_duration_seconds", "Duration of a whole request.",
             Histogram.Doubling(0.001, RequestBuckets), "success", "type");
         _healthChecks = _registry.Counters("etcd_server_healthchecks_total", "Checks of livez and readyz.", "name", "status",
             "type");
@@ -90,7 +90,7 @@ public sealed partial class MemberMetrics
             "name", "type");
         _promotionFailures = _registry.Counters("etcd_server_learner_promote_failures", "Learners that could not be promoted.",
             "Reason");
-        _alarms = _registry.Gauges("etcd_debugging_server_alarms", "Alarms raised, less those put out.", "alarm_type",
+        _alarms = _registry.Gauges("etcd_debugging_server_alarms", "Alarms raised, minus those disarmed.", "alarm_type",
             "server_id");
     }
 }

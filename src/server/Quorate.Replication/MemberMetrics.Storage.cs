@@ -11,52 +11,52 @@ public sealed partial class MemberMetrics
     private static readonly double[] s_copy = Histogram.Doubling(0.01, 17);
     private static readonly double[] s_hash = Histogram.Doubling(0.01, 15);
 
-    public Histogram WalSync => field ??= Times("etcd_disk_wal_fsync_duration_seconds", "Time of a sync of the log.", s_disk);
+    public Histogram WalSync => field ??= Times("etcd_disk_wal_fsync_duration_seconds", "Duration of a sync of the log.", s_disk);
 
-    public Histogram WalWrite => field ??= Times("etcd_disk_wal_write_duration_seconds", "Time of a write to the log.", s_disk);
+    public Histogram WalWrite => field ??= Times("etcd_disk_wal_write_duration_seconds", "Duration of a log write.", s_disk);
 
     public Gauge WalBytes => field ??= _registry.Gauge("etcd_disk_wal_write_bytes_total", "Bytes written to the log.");
 
     public Histogram BackendCommit =>
-        field ??= Times("etcd_disk_backend_commit_duration_seconds", "Time of a commit of the database.", s_disk);
+        field ??= Times("etcd_disk_backend_commit_duration_seconds", "Duration of a commit of the database.", s_disk);
 
     public Histogram BackendSnapshot =>
-        field ??= Times("etcd_disk_backend_snapshot_duration_seconds", "Time of sending a copy of the database.", s_copy);
+        field ??= Times("etcd_disk_backend_snapshot_duration_seconds", "Duration of sending a copy of the database.", s_copy);
 
     public Histogram BackendDefrag =>
-        field ??= Times("etcd_disk_backend_defrag_duration_seconds", "Time of a defragmentation.", s_defrag);
+        field ??= Times("etcd_disk_backend_defrag_duration_seconds", "Duration of a defragmentation.", s_defrag);
 
     public Gauge DefragsInFlight =>
         field ??= _registry.Gauge("etcd_disk_defrag_inflight", "1 while the database is defragmented.");
 
     public Histogram SnapshotSync =>
-        field ??= Times("etcd_snap_fsync_duration_seconds", "Time of a sync of a snapshot file.", s_disk);
+        field ??= Times("etcd_snap_fsync_duration_seconds", "Duration of a sync of a snapshot file.", s_disk);
 
     public Histogram SnapshotSave =>
-        field ??= Times("etcd_debugging_snap_save_total_duration_seconds", "Time of saving a snapshot file.", s_disk);
+        field ??= Times("etcd_debugging_snap_save_total_duration_seconds", "Duration of saving a snapshot file.", s_disk);
 
     public Histogram SnapshotEncoding =>
-        field ??= Times("etcd_debugging_snap_save_marshalling_duration_seconds", "Time of encoding a snapshot.", s_disk);
+        field ??= Times("etcd_debugging_snap_save_marshalling_duration_seconds", "Duration of encoding a snapshot.", s_disk);
 
     public Histogram CommitMerge => field ??= Times("etcd_debugging_disk_backend_commit_rebalance_duration_seconds",
-        "Time of merging small nodes in a commit of the database.", s_disk);
+        "Duration of merging small nodes in a commit of the database.", s_disk);
 
     public Histogram CommitFill => field ??= Times("etcd_debugging_disk_backend_commit_spill_duration_seconds",
-        "Time of filling pages in a commit of the database.", s_disk);
+        "Duration of filling pages in a commit of the database.", s_disk);
 
     public Histogram CommitWrite => field ??= Times("etcd_debugging_disk_backend_commit_write_duration_seconds",
-        "Time of writing pages in a commit of the database.", s_disk);
+        "Duration of writing pages in a commit of the database.", s_disk);
 
     public Histogram ReceivedDatabaseSync =>
-        field ??= Times("etcd_snap_db_fsync_duration_seconds", "Time of a sync of a received database.", s_disk);
+        field ??= Times("etcd_snap_db_fsync_duration_seconds", "Duration of a sync of a received database.", s_disk);
 
     public Histogram ReceivedDatabaseSave =>
-        field ??= Times("etcd_snap_db_save_total_duration_seconds", "Time of receiving and saving a database.", s_transfer);
+        field ??= Times("etcd_snap_db_save_total_duration_seconds", "Duration of receiving and saving a database.", s_transfer);
 
-    public Histogram WholeHash => field ??= Times("etcd_mvcc_hash_duration_seconds", "Time of a hash of the database.", s_hash);
+    public Histogram WholeHash => field ??= Times("etcd_mvcc_hash_duration_seconds", "Duration of a database hash.", s_hash);
 
     public Histogram KeyHash =>
-        field ??= Times("etcd_mvcc_hash_rev_duration_seconds", "Time of a hash of the keys at a revision.", s_hash);
+        field ??= Times("etcd_mvcc_hash_rev_duration_seconds", "Duration of a hash of the keys at a revision.", s_hash);
 
     /// <summary>Ranges read on this member, including those in transactions.</summary>
     public Counter Ranges => field ??= Count("etcd_mvcc_range_total", "Ranges read by this member.");
@@ -76,17 +76,17 @@ public sealed partial class MemberMetrics
 
     /// <summary>Duration of writing one batch of events to a watch stream.</summary>
     public Histogram WatchSend => field ??= Times("etcd_debugging_server_watch_send_loop_watch_stream_duration_seconds",
-        "Time of sending events to a watch.", s_disk);
+        "Duration of sending events to a watch.", s_disk);
 
     public Histogram WatchSendPerEvent =>
         field ??= Times("etcd_debugging_server_watch_send_loop_watch_stream_duration_per_event_seconds",
-        "Time of sending events to a watch, for each of them.", s_disk);
+        "Duration of sending events to a watch, for each of them.", s_disk);
 
     public Histogram WatchControlSend => field ??= Times("etcd_debugging_server_watch_send_loop_control_stream_duration_seconds",
-        "Time of telling a client that a watch has begun or ended.", s_disk);
+        "Duration of telling a client that a watch has begun or ended.", s_disk);
 
     public Histogram WatchProgressSend => field ??= Times("etcd_debugging_server_watch_send_loop_progress_duration_seconds",
-        "Time of telling a watch how far the store is.", s_disk);
+        "Duration of sending a progress notification.", s_disk);
 
     /// <summary>In Unix seconds; 0 before the first compaction.</summary>
     public Gauge LastCompaction =>
@@ -99,7 +99,7 @@ public sealed partial class MemberMetrics
         "Time that the index of the keys takes in a step of a compaction.", Histogram.Doubling(0.5, 14));
 
     public Histogram CompactionTotal => field ??= Times("etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-        "Time of a compaction.", Histogram.Doubling(100, 14));
+        "Duration of a compaction.", Histogram.Doubling(100, 14));
 
     public Counter LeasesGranted => field ??= Count("etcd_debugging_lease_granted_total", "Leases granted.");
 
@@ -115,7 +115,7 @@ public sealed partial class MemberMetrics
     /// </summary>
     private void RegisterUnused()
     {
-        const string Store = "Of the API v2, which there is no more: 0.", Proxy = "Counted by `etcd grpc-proxy` only: 0.";
+        const string Store = "Always 0, because there is no v2 API.", Proxy = "Counted by `etcd grpc-proxy` only: 0.";
         _ = Count("etcd_debugging_store_expires_total", Store);
         _ = Count("etcd_debugging_store_watch_requests_total", Store);
         _ = _registry.Gauge("etcd_debugging_store_watchers", Store);

@@ -27,9 +27,9 @@ public sealed partial class MemberMetrics
         RegisterStorage();
         RegisterNetwork();
         Grpc = new GrpcMetrics(_registry, isExtensive);
-        _reads = _registry.Counters("promhttp_metric_handler_requests_total", "Times that the metrics were read, by status.",
+        _reads = _registry.Counters("promhttp_metric_handler_requests_total", "Metric scrapes, by status.",
             "code");
-        _reading = _registry.Gauge("promhttp_metric_handler_requests_in_flight", "Times that the metrics are being read.");
+        _reading = _registry.Gauge("promhttp_metric_handler_requests_in_flight", "Metric scrapes in flight.");
         foreach (string code in (string[])["200", "500", "503"])
         {
             _ = _reads.With(code);
@@ -63,7 +63,7 @@ public sealed partial class MemberMetrics
             () => member.PendingProposals);
         _registry.Counter("etcd_debugging_mvcc_db_compaction_keys_total", "Revisions that compactions deleted.",
             () => member.Keyspace.CompactedRows);
-        _registry.Gauge("etcd_server_quota_backend_bytes", "Bytes that the database may have.",
+        _registry.Gauge("etcd_server_quota_backend_bytes", "The database quota in bytes.",
             () => member.Options.QuotaBackendBytes < 0 ? member.Options.QuotaBackendBytes : member.Quota);
         _registry.Gauge("quorate_quota_used_bytes", "Bytes that count towards the quota.", () => member.Backend.QuotaSize);
         _registry.Gauge("quorate_disk_free_bytes", "Free bytes on the fuller one of the disks of the database and the log.",

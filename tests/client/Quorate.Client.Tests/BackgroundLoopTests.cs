@@ -11,7 +11,7 @@ public sealed class BackgroundLoopTests
     {
         var full = new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, "full");
         await RunAsync([full, full, full, new TaskCanceledException("timeout"), new FormatException("typo")]);
-        const string Failed = "The test has failed and starts again";
+        const string Failed = "The test failed and is restarting";
         Assert.Equal([$"Warning: {Failed}: full", $"Error: {Failed}: timeout", $"Error: {Failed}: typo"], _logs.Lines);
     }
 

@@ -89,8 +89,8 @@ public sealed class OutageTests
         await using EtcdClient direct = member.Connect();
         await cache.AtLeastAsync(await direct.PutAsync("k", "v")).WaitAsync(s_limit);
         await Eventually.HoldsAsync(() => log.Lines.Count >= 2);
-        Assert.Collection(log.Lines, line => Assert.StartsWith("Warning: The cluster is lost: ", line),
-            line => Assert.StartsWith("Information: The cluster answers again, after ", line));
+        Assert.Collection(log.Lines, line => Assert.StartsWith("Warning: The cluster is unreachable: ", line),
+            line => Assert.StartsWith("Information: The cluster responds again, after ", line));
     }
 
     /// <summary>

@@ -85,7 +85,7 @@ public sealed class ConfigurationTests
             () => limit = settings.GetValue<int>("Limit"));
         await etcd.Client.PutAsync("app/Limit", "ten");
         await Eventually.HoldsAsync(() =>
-            logs.Lines.Contains("Error: The reloading of the settings app/ goes on, but a subscriber to changes has failed"));
+            logs.Lines.Contains("Error: The reloading of the settings app/ continues, but a subscriber to changes failed"));
         await etcd.Client.PutAsync("app/HalfCharacter", """["\ud800"]""");
         await etcd.Client.PutAsync("app/Limit", "10");
         await Eventually.HoldsAsync(() => limit == 10);

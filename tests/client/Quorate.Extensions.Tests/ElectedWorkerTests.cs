@@ -26,10 +26,10 @@ public sealed class ElectedWorkerTests
         Worker failing = await first.NextWorkerAsync();
         using Candidate second = await StartAsync(etcd);
         await CandidatesAsync(etcd, 2);
-        failing.End.SetException(new TaskCanceledException("no answer"));
+        failing.End.SetException(new TaskCanceledException("no response"));
         await second.NextWorkerAsync();
         await CandidatesAsync(etcd, 2);
-        Assert.Contains("Error: The election jobs has failed and starts again: Worker: no answer", _logs.Lines);
+        Assert.Contains("Error: The election jobs failed and is restarting: Worker: no response", _logs.Lines);
         Assert.True(failing.IsDisposed);
         Assert.False(first.IsStopping);
     }

@@ -46,7 +46,7 @@ public sealed class ProcessOutputTests
                 await etcd.AdvanceAsync(TimeSpan.FromSeconds(1));
                 return !errors.Lines.IsEmpty;
             });
-            Assert.StartsWith("Warning: Quorate.Extensions.Configuration: The cluster is lost", errors.Lines.First());
+            Assert.StartsWith("Warning: Quorate.Extensions.Configuration: The cluster is unreachable", errors.Lines.First());
         }
         finally
         {

@@ -38,8 +38,8 @@ public sealed class EndpointListTests
     [InlineData("<ip>:2379", "<ip>, which was not replaced")]
     [InlineData("ftp://a:1", "the scheme must be http, https, unix or unixs")]
     [InlineData("a:1:2", "more than one colon")]
-    [InlineData("a:port", "\"port\" is no port")]
-    [InlineData("a:0", "\"0\" is no port")]
+    [InlineData("a:port", "\"port\" is not a valid port")]
+    [InlineData("a:0", "\"0\" is not a valid port")]
     [InlineData("a:70000", "from 1 to 65535")]
     [InlineData("a!b:1", "\"a!b\" is neither a host name nor an address")]
     public void Parsing_an_invalid_endpoint_fails_with_a_message_that_says_what_is_wrong(string typed, string cause)

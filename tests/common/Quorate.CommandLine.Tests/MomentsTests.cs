@@ -40,7 +40,7 @@ public sealed class MomentsTests
     [InlineData("10:00 01-12-2026 +01:00", "is ambiguous")]
     [InlineData("01/12 10:00Z", "must be a time")]
     [InlineData("10m", "must be a time")]
-    [InlineData("2026-12-23 10:00", "says no zone")]
+    [InlineData("2026-12-23 10:00", "has no time zone")]
     [InlineData("Wed Dec 23 10:00:00 CST 2026", "CST is not this host's zone")]
     public void An_ambiguous_or_malformed_time_in_a_flag_value_is_rejected(string text, string error) => Assert.Contains(error,
         Assert.Throws<CommandException>(() => Moments.Parse("time", text, new CentralEurope())).Message,

@@ -52,7 +52,7 @@ public sealed class WebProxiesTests
     [Theory]
     [InlineData("HTTP/1.1 200 Connection established\r\nVia: x\r\n\r\nhello", null)]
     [InlineData("HTTP/1.0 407 Proxy Authentication Required\r\n\r\n", "refuses a connection to etcd.example:2379: 407 Proxy")]
-    [InlineData("hello", "gives no answer of HTTP")]
+    [InlineData("hello", "sent no HTTP response")]
     public async Task A_tunnel_through_an_HTTP_proxy_opens_only_after_the_proxy_accepts_the_CONNECT_request(
         string answer, string? error)
     {

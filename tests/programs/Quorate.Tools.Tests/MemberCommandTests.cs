@@ -115,7 +115,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         _status.Errors.Add("memberID:161 alarm:NOSPACE ");
         (int code, string output, _) = await RunAsync("member status -w table");
         Assert.Equal(7, code);
-        Assert.EndsWith("If the alarm then stays, end it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
+        Assert.EndsWith("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
 
         AddNamed();
         _status.Leader = 0;

@@ -17,8 +17,8 @@ public sealed class PeerCheckTests
     [InlineData("m2", 0, "")]
     [InlineData("m2", 3, "")]
     [InlineData("m2", 1000, "m2 at URL is called")]
-    [InlineData("m3", 0, "m2 answers at URL")]
-    [InlineData(null, 0, "m2 answers at URL")]
+    [InlineData("m3", 0, "m2 responds at URL")]
+    [InlineData(null, 0, "m2 responds at URL")]
     public async Task Only_an_empty_member_without_a_cluster_may_keep_running(string? name, int calledFor, string finding)
     {
         using TcpListener peers = new(IPAddress.Loopback, 0), clients = new(IPAddress.Loopback, 0);

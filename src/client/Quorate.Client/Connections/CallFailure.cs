@@ -138,7 +138,7 @@ internal static class CallFailure
         // The messages of these two already name the cause.
         bool isUnexplained = cause is not (TlsAlertException or AuthenticationException) && Causes(first).Any(EndedAtOnce);
         return isUnexplained
-            ? "the member ended the connection without an answer (does it expect https://, or another client certificate?)"
+            ? "the member ended the connection without a response (does it expect https://, or another client certificate?)"
             : cause.Message;
     }
 

@@ -223,7 +223,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
             if (leases.Any(lease => lease.AskedAt is { } asked && _time.GetElapsedTime(asked) >= Patience(lease)))
             {
-                return "no answer in time";
+                return "no response in time";
             }
         }
     }

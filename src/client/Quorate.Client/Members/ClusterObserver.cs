@@ -41,7 +41,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         // A leader that was replaced may not know it yet, but its term is older.
         Answer source = answers.Where(each => !each.Status.IsLearner).OrderByDescending(each => each.Status.Leader != 0)
             .ThenByDescending(each => each.Status.Header.RaftTerm).ThenByDescending(each => each.Status.Leader == each.Id)
-            .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter of the cluster answers");
+            .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
         Task<Answer[]> reads = Task.WhenAll(answers.DistinctBy(each => each.Id).Select(each =>
             each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
         bool isConfirmed = await ListAsync(source, cancellation).ConfigureAwait(false);
@@ -130,7 +130,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             MemberListResponse list = await Calls.CallAsync(source.Url, (calls, options) =>
                 new Cluster.ClusterClient(calls).MemberListAsync(request, options), cancellation).ConfigureAwait(false);
             _list = list.Header.ClusterId == _list!.Header.ClusterId ? list
-                : throw new EtcdException(StatusCode.FailedPrecondition, $"members of two clusters answer at {source.Url}");
+                : throw new EtcdException(StatusCode.FailedPrecondition, $"members of two clusters respond at {source.Url}");
             return request.Linearizable;
         }
         catch (EtcdException error) when (error.IsTransient)

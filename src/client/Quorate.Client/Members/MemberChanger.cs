@@ -156,11 +156,11 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         bool canAdd = goal.PeerUrls.Count > 0 && goal.FitsBeside(old);
         if (spare < 0)
         {
-            Wait($"too few of the other voters answer to remove {old.Label}");
+            Wait($"too few of the other voters respond to remove {old.Label}");
         }
         else if (!HasLastingSilence(old))
         {
-            Wait($"{old.Label} does not answer; making sure that this lasts");
+            Wait($"{old.Label} does not respond; confirming that it is down");
         }
         else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd)
             || await KeepsRefusingToAddAsync(old, canAdd).ConfigureAwait(false))
@@ -184,7 +184,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.UnhealthyCluster)
         {
-            Wait($"{old.Label} does not answer; making sure that this lasts");
+            Wait($"{old.Label} does not respond; confirming that it is down");
             _refusedSince ??= time.GetTimestamp();
             return time.GetElapsedTime(_refusedSince.Value) >= s_patience;
         }
@@ -211,11 +211,11 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     {
         if (absent is { ClientUrls.Count: > 0 })
         {
-            Wait($"the new member {absent.Label} does not answer at {string.Join(',', absent.ClientUrls)}");
+            Wait($"the new member {absent.Label} does not respond at {string.Join(',', absent.ClientUrls)}");
         }
         else if (absent is { IsUp: true })
         {
-            Report(new(MemberChangeStep.CatchingUp, $"Learner {absent.Label} has connected, and copies the data"));
+            Report(new(MemberChangeStep.CatchingUp, $"Learner {absent.Label} has connected and is copying the data"));
         }
         else
         {
@@ -304,7 +304,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     {
         MemberObservation target = Verdict.Members.Where(each => each is { IsLearner: false, Condition: MemberCondition.Running })
             .OrderBy(each => each == avoided).ThenByDescending(each => each.IsLeader).FirstOrDefault()
-            ?? throw new EtcdException(StatusCode.Unavailable, "no voter of the cluster answers");
+            ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
         return observer.Calls.CallAsync(_look.Urls[target.Id], call, cancellation);
     }
 

@@ -18,7 +18,7 @@ internal sealed partial class ClientLog(ILogger logger)
     [LoggerMessage(3, LogLevel.Debug, "The names of the endpoints could not be looked up: {Reason}")]
     public partial void NamesNotFound(string reason);
 
-    [LoggerMessage(4, LogLevel.Debug, "A call is repeated: {Reason}")]
+    [LoggerMessage(4, LogLevel.Debug, "Retrying a call: {Reason}")]
     public partial void CallRepeated(string reason);
 
     [LoggerMessage(5, LogLevel.Debug, "A watch resumes at revision {Revision}: {Reason}")]
@@ -51,10 +51,10 @@ internal sealed partial class ClientLog(ILogger logger)
     [LoggerMessage(41, LogLevel.Warning, "The cluster was restored or replaced: it is at revision {Now}, and was at {Before}")]
     public partial void ClusterRestored(long now, long before);
 
-    [LoggerMessage(10, LogLevel.Warning, "The cluster is lost: {Reason}. The client keeps trying to reach a member")]
+    [LoggerMessage(10, LogLevel.Warning, "The cluster is unreachable: {Reason}. The client keeps trying to reach a member")]
     public partial void ClusterLost(string reason);
 
-    [LoggerMessage(11, LogLevel.Information, "The cluster answers again, after {Seconds:0.0} s")]
+    [LoggerMessage(11, LogLevel.Information, "The cluster responds again, after {Seconds:0.0} s")]
     public partial void ClusterFound(double seconds);
 
     [LoggerMessage(12, LogLevel.Information, "{Key} is registered again, because it was deleted or its lease was lost")]

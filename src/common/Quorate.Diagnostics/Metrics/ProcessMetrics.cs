@@ -16,18 +16,18 @@ internal static class ProcessMetrics
         registry.Gauge("process_resident_memory_bytes", "Bytes of memory in use.", Read(process => process.WorkingSet64));
         registry.Gauge("process_virtual_memory_bytes", "Bytes of address space in use.",
             Read(process => process.VirtualMemorySize64));
-        registry.Gauge("process_virtual_memory_max_bytes", "Bytes of address space that there may be, -1 for no limit.", () =>
+        registry.Gauge("process_virtual_memory_max_bytes", "Maximum address space in bytes, -1 for no limit.", () =>
             Limit("Max address space"));
         registry.Gauge("process_start_time_seconds", "When the process started, in Unix seconds.",
             Read(process => new DateTimeOffset(process.StartTime).ToUnixTimeMilliseconds() / 1000.0));
         registry.Gauge("process_open_fds", "Open files.", OpenFiles);
-        registry.Gauge("process_max_fds", "Files that may be open.", FileLimit);
+        registry.Gauge("process_max_fds", "Maximum number of open files.", FileLimit);
         registry.Counter("process_network_receive_bytes_total", "Bytes that the host, or the container, received by IP.", () =>
             NetworkBytes("InOctets"));
         registry.Counter("process_network_transmit_bytes_total", "Bytes that the host, or the container, sent by IP.", () =>
             NetworkBytes("OutOctets"));
         registry.Gauge("os_fd_used", "Open files.", OpenFiles);
-        registry.Gauge("os_fd_limit", "Files that may be open.", FileLimit);
+        registry.Gauge("os_fd_limit", "Maximum number of open files.", FileLimit);
     }
 
     /// <summary>Returns how many files the process may have open; -1 if there is no limit.</summary>

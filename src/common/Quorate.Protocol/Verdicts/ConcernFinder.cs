@@ -14,9 +14,9 @@ internal static class ConcernFinder
         foreach (string alarm in alarms.Distinct())
         {
             found.Add(new Concern(ConcernKind.Alarm, 0, alarm == "NOSPACE"
-                ? "The alarm NOSPACE stops writes. Compact and defragment, free disk space, or raise the quota. "
-                    + "If the alarm then stays, end it"
-                : $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` names, and then end it",
+                ? "The NOSPACE alarm blocks writes. Compact and defragment, free disk space, or raise the quota. "
+                    + "If the alarm remains, disarm it"
+                : $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` names, then disarm it",
                 "etcdctl alarm disarm"));
         }
 
@@ -25,11 +25,11 @@ internal static class ConcernFinder
                 || cluster.Members.Any(member => member.Id == each.MemberId && member.IsUp))
             .OrderBy(each => each.IsFault ? 0 : 1));
         found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
-            member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact the history")));
+            member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact old revisions")));
         if (cluster.Members.Any(member => member.NeedsCompaction))
         {
-            found.Add(new Concern(ConcernKind.NotCompacted, 0, "The database has reached half of its quota, and nobody compacts "
-                + "its history. Restart the members one by one with --auto-compaction-retention=1h, or compact it now",
+            found.Add(new Concern(ConcernKind.NotCompacted, 0, "The database has reached half of its quota, and is not "
+                + "being compacted. Restart the members one by one with --auto-compaction-retention=1h, or compact it now",
                 "etcdctl compact REVISION"));
         }
 
@@ -46,7 +46,7 @@ internal static class ConcernFinder
 
         found.AddRange(cluster.Members.Where(member => member is { IsLearner: true, IsUp: true }).Select(learner =>
             new Concern(ConcernKind.LearnerWaits, learner.Id,
-                $"{learner.Label} is a learner, and does not vote. Unless it is to stay one, promote it",
+                $"{learner.Label} is a learner, and does not vote. Unless that is intended, promote it",
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));
         if (cluster.Voters % 2 == 0)
         {
@@ -59,8 +59,8 @@ internal static class ConcernFinder
         if (limited.Any(member => Math.Max(member.Quota!.Value, -1) != Math.Max(limited[0].Quota!.Value, -1)))
         {
             string quotas = string.Join(", ", limited.Select(member => $"{member.Label}: {member.Quota}"));
-            found.Add(new Concern(ConcernKind.QuotasDiffer, 0, $"The quotas differ ({quotas}), and the smallest one stops the "
-                + "writes of all. Restart the members one by one with the same --quota-backend-bytes"));
+            found.Add(new Concern(ConcernKind.QuotasDiffer, 0, $"The quotas differ ({quotas}), and the smallest one limits "
+                + "the whole cluster. Restart the members one by one with the same --quota-backend-bytes"));
         }
 
         return found;
@@ -72,7 +72,7 @@ internal static class ConcernFinder
         if (cluster.VotersUp >= cluster.Quorum)
         {
             return new Concern(ConcernKind.NoLeader, 0, $"There is no leader, although {cluster.VotersUp} of {voters.Length} "
-                + "voters are up. If that lasts, check that they reach each other at their peer URLs: "
+                + "voters are up. If this persists, check that they reach each other at their peer URLs: "
                 + string.Join(", ", voters.SelectMany(voter => voter.PeerUrls)));
         }
 
@@ -94,8 +94,8 @@ internal static class ConcernFinder
         {
             MemberCondition.Unstarted => $"has never started. Start it with the peer URL {peers}",
             MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
-            MemberCondition.Behind => "runs, but does not keep up with the others. If that lasts, check its disk and its log",
-            MemberCondition.Silent => $"does not answer at {string.Join(',', member.ClientUrls)}. If it is down, start it",
+            MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
+            MemberCondition.Silent => $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
             _ => $"is not connected at {peers}. Start it, or repair its network",
         };
         bool isUnstarted = member.Condition == MemberCondition.Unstarted;

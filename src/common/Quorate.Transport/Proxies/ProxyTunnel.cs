@@ -68,6 +68,6 @@ internal static class ProxyTunnel
             }
         }
 
-        throw new IOException("the web proxy gives no answer of HTTP");
+        throw new IOException("the web proxy sent no HTTP response");
     }
 }

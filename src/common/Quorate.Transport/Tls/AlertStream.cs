@@ -77,7 +77,7 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         catch (IOException) when (!_hasAnswered)
         {
             throw new IOException(
-                "the member ended the connection without an answer (does it expect another client certificate?)");
+                "the member ended the connection without a response (does it expect another client certificate?)");
         }
     }
 

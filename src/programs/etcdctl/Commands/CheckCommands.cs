@@ -31,7 +31,7 @@ internal static class CheckCommands
         .Add("load", FlagSet.Kind.Text, "s", "Size of the test workload: s (small), m (medium), l (large) or xl (extra large)")
         .Add("prefix", FlagSet.Kind.Text, $"/etcdctl-check-{name}/", "Prefix of the test keys, which are deleted afterwards")
         .Add("auto-compact", FlagSet.Kind.Boolean, "false",
-            "After the test, compact the history of all keys in the cluster, not only of the test keys")
+            "After the test, compact the revision history of all keys in the cluster, not only of the test keys")
         .Add("auto-defrag", FlagSet.Kind.Boolean, "false", "After the test, defragment the member at each endpoint");
 
     private static T Load<T>(CtlContext context, T small, T medium, T large, T largest) => context.Flags.Text("load") switch

@@ -69,8 +69,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             if (Stopwatch.GetElapsedTime(start) >= context.Flags.Duration("wait"))
             {
                 string state = command._voters > 0 || command._hasSeenCluster
-                    ? "a member has founded the cluster, and the others are still joining it"
-                    : "no cluster was founded";
+                    ? "a member has initialized the cluster, and the others are still joining it"
+                    : "no cluster was initialized";
                 throw new CommandException(ExitCodes.Error, $"{state}: {reason}");
             }
 
@@ -112,7 +112,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
                 return string.Join("; ", waiting);
             }
 
-            await Console.Error.WriteLineAsync("A cluster exists already, and has users.").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync("A cluster with authentication already exists.").ConfigureAwait(false);
             return null;
         }
 
@@ -140,7 +140,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 
         Printer printer = context.Printer;
         printer.Print(listed,
-            () => printer.Line($"Cluster {listed.Header.ClusterId:x} {(_voters > 0 ? "founded" : "exists already")}; "
+            () => printer.Line($"Cluster {listed.Header.ClusterId:x} {(_voters > 0 ? "initialized" : "already exists")}; "
                 + $"its voters are {string.Join(", ", voters)}"),
             json => json.Object(() => json.Header("header", listed.Header, context.IsHex)));
         if (context.Secret is { } secret && context.Flags.Text("profile-out") is { Length: > 0 } path)

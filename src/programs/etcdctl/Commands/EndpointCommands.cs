@@ -14,11 +14,11 @@ internal static class EndpointCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("endpoint health", "", "Checks that each endpoint answers a linearizable read and reports no alarm",
+        new("endpoint health", "", "Checks that each endpoint serves a linearizable read and reports no alarm",
             "etcdctl endpoint health --cluster", Cluster, HealthAsync),
         new("endpoint status", "", "Prints the version, database size and Raft state of each endpoint",
             "etcdctl --write-out=table endpoint status", Cluster, StatusAsync),
-        new("endpoint hashkv", "", "Prints the hash of the key-value history at each endpoint",
+        new("endpoint hashkv", "", "Prints the hash of the revision history at each endpoint",
             "etcdctl endpoint hashkv --cluster", HashFlags, HashAsync),
     ];
 

@@ -136,7 +136,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
         {
             if (!_flags.Boolean("force"))
             {
-                throw new CommandException(ExitCodes.Error, $"{path} exists already; --force replaces it");
+                throw new CommandException(ExitCodes.Error, $"{path} already exists; --force replaces it");
             }
 
             // This throws for any other file, so a mistyped --out cannot destroy the secret.

@@ -20,7 +20,7 @@ internal static class KeyCommands
             "etcdctl put greeting hello", PutFlags, PutAsync),
         new("del", "[options] <key> [range_end]", "Deletes a key or the range of keys [key, range_end)",
             "etcdctl del --prefix dir/", DeleteFlags, DeleteAsync),
-        new("compaction", "[options] <revision>", "Discards the history before a revision", "etcdctl compaction 100",
+        new("compaction", "[options] <revision>", "Discards the revision history before a revision", "etcdctl compaction 100",
             flags => flags.Add("physical", FlagSet.Kind.Boolean, "false",
                 "Wait until the compacted revisions are physically removed from the database"),
             CompactAsync),

@@ -43,6 +43,6 @@ internal static class OfflineCommands
         throw new CommandException(ExitCodes.Error, error is not null
             ? $"cannot run {program}: {error}"
             : $"`etcdctl {context.Command.Path}` needs the program {Program}, which is neither in "
-                + $"{Path.GetDirectoryName(beside)} nor in PATH; install it from the same release, and repeat the command");
+                + $"{Path.GetDirectoryName(beside)} nor in PATH; install it from the same release, and retry the command");
     }
 }

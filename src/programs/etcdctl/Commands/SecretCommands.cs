@@ -81,7 +81,7 @@ internal static class SecretCommands
             if (!context.Flags.Boolean("force")
                 && await FindObstacleAsync(context, path, secret).ConfigureAwait(false) is { } why)
             {
-                throw new CommandException(ExitCodes.Error, $"{path} was not changed. {why} With --force, the CAs go anyway.");
+                throw new CommandException(ExitCodes.Error, $"{path} was not changed. {why} --force retires the CAs anyway.");
             }
 
             PrivateFile.Replace(path, secret.Retire().Export());

@@ -44,7 +44,7 @@ internal sealed class WaitingEndpoints(CtlContext context)
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
-            return (0, $"{founder.Member!.Name} has not answered the request to found a cluster");
+            return (0, $"{founder.Member!.Name} has not responded to the request to initialize a cluster");
         }
     }
 
@@ -90,12 +90,12 @@ internal sealed class WaitingEndpoints(CtlContext context)
                     HasResponded = true,
                     Send = (method, query, timeout) => SendAsync(connector, address, method, query, timeout),
                 }
-                : new Answer($"{address.Address} does not wait with --join") { MayServe = true, HasResponded = true };
+                : new Answer($"{address.Address} is not waiting with --join") { MayServe = true, HasResponded = true };
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
             // A port for gRPC alone accepts the connection, and then refuses HTTP/1.1.
-            string reason = error is HttpRequestException ? error.GetBaseException().Message : "no answer";
+            string reason = error is HttpRequestException ? error.GetBaseException().Message : "no response";
             return new Answer($"{address.Address}: {reason}")
             {
                 MayServe = error.GetBaseException() is not SocketException { SocketErrorCode: SocketError.ConnectionRefused },

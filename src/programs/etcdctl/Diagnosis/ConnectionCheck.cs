@@ -46,7 +46,7 @@ internal static class ConnectionCheck
             {
                 return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) switch
                 {
-                    null => "the server does not answer without TLS: the endpoint must begin with https://",
+                    null => "the server does not respond without TLS: the endpoint must begin with https://",
                     [.., SettingsFrame] => null,
                     _ => NoGrpc,
                 };
@@ -118,7 +118,7 @@ internal static class ConnectionCheck
             return isAccepted;
         };
         using var secure = new SslStream(await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false));
-        string text = "it ended the connection behind the handshake";
+        string text = "it ended the connection after the handshake";
         try
         {
             await secure.AuthenticateAsClientAsync(options, limit).ConfigureAwait(false);

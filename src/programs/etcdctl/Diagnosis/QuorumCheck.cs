@@ -20,7 +20,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         {
             // With authentication, the list of members needs a login, and that needs a leader.
             return (await leaderless.ConfigureAwait(false)).Contains(true)
-                ? "The cluster has no leader. The log of the member names the voters that are missing, and the way back."
+                ? "The cluster has no leader. The log of the member names the voters that are missing, and how to recover."
                 : null;
         }
 

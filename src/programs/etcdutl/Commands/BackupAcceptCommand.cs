@@ -12,7 +12,7 @@ internal static class BackupAcceptCommand
     {
         if (context.Arguments is not [var location, var history])
         {
-            throw CommandException.BadArguments("backup accept requires two arguments, the backup and its newest history");
+            throw CommandException.BadArguments("backup accept requires two arguments, the backup and its newest series");
         }
 
         using IBackupStore store = StoreFlags.Open(context.Flags, location);
@@ -23,7 +23,7 @@ internal static class BackupAcceptCommand
         using DirectoryOwner? owner = Directory.Exists(location) ? DirectoryOwner.Of(Path.Join(location, history)) : null;
         BackupCatalog.Load(store).Accept(history, TimeProvider.System);
         owner?.Receive();
-        Console.Out.WriteLine($"Accepted {history}. A backup with --keep deletes the earlier histories when they are that old.");
+        Console.Out.WriteLine($"Accepted {history}. A backup with --keep deletes the earlier series once they expire.");
         return ExitCodes.Success;
     }
 

@@ -17,8 +17,8 @@ internal static class BackupRestoreCommand
         .Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to restore; without --revision and --time, the latest one")
         .Add("time", FlagSet.Kind.Text, "", $"Point in time to restore, such as {Moments.Examples}")
         .Add("history", FlagSet.Kind.Text, "",
-            "Which part of the backup to restore from, such as history-0001. A backup starts a new part, called a history, "
-            + "whenever the cluster is wiped or restored; \"backup list\" shows the histories")
+            "Backup series to restore from, such as history-0001. A backup starts a new series "
+            + "whenever the cluster is wiped or restored; \"backup list\" shows them")
         .Add("point", FlagSet.Kind.Text, "",
             "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
             + "that all members get identical data")
@@ -65,7 +65,7 @@ internal static class BackupRestoreCommand
         Console.Out.WriteLine(plan.RaisedRevision > 0
             ? $"The current revision was raised to {plan.RaisedRevision}, above every revision that a client may have seen, and "
                 + "all before it is marked as compacted: clients of the old cluster notice that, and read everything again."
-            : $"The current revision is {plan.Revision}, as it was. Later revisions are given out a second time: "
+            : $"The current revision is {plan.Revision}, as it was. Later revisions will be reused: "
                 + "restart every client of the old cluster, or it may keep values that are not there any more.");
         if (cluster.Members.Count > 1)
         {
@@ -91,7 +91,7 @@ internal static class BackupRestoreCommand
 
         if (flags.IsSet("point") && s_inToken.FirstOrDefault(flags.IsSet) is { } other)
         {
-            throw CommandException.BadArguments($"--point says all about the state to restore: leave out --{other}");
+            throw CommandException.BadArguments($"--point already determines the state to restore: omit --{other}");
         }
 
         if (flags.Text("data-dir").Length == 0)

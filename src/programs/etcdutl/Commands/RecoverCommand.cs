@@ -73,7 +73,7 @@ internal static class RecoverCommand
         IReadOnlyList<string> peerUrls = addresses.Move(survivors.Best.LastKnown).PeerUrls;
         if (peerUrls.Count == 0)
         {
-            throw new CommandException(ExitCodes.Error, $"{survivors.Best.Path} does not tell the peer URL of its member: add "
+            throw new CommandException(ExitCodes.Error, $"{survivors.Best.Path} does not record the peer URL of its member: add "
                 + $"--new-peer-urls={survivors.NameOf(survivors.Best.MemberId)}=URL");
         }
 

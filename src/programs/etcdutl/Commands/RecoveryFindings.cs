@@ -16,7 +16,7 @@ internal static class RecoveryFindings
             if (report.Damage is { } damage)
             {
                 yield return $"    Its log is damaged, so the member cannot start ({damage}). Its database and the entries up to "
-                    + $"{report.LastIndex} are whole, and can make a new cluster.";
+                    + $"{report.LastIndex} are intact, and can form a new cluster.";
             }
             else if (report.DatabaseLoss is { } loss)
             {
@@ -29,7 +29,7 @@ internal static class RecoveryFindings
             }
             else if (survivors.WasWiped(report))
             {
-                yield return "    It was made anew after this member had lost its data, so the member cannot start, "
+                yield return "    It was recreated after this member had lost its data, so the member cannot start, "
                     + "and counts as lost.";
             }
             else if (report.Cluster.Removed.Contains(report.MemberId))
@@ -73,7 +73,7 @@ internal static class RecoveryFindings
                 + $"{present} {(present == 1 ? "is" : "are")} here";
         }
 
-        return "The cluster has " + string.Join(".\nIf a change in the logs was committed, which they do not tell, it has ",
+        return "The cluster has " + string.Join(".\nIf a change in the logs was committed, which they do not show, it has ",
             survivors.Memberships.Select(Survivors.VotersOf).Select(Numbers).Distinct());
     }
 
@@ -102,6 +102,6 @@ internal static class RecoveryFindings
         string absent = string.Join(", ", survivors.AbsentVoters.Select(survivors.NameOf).DefaultIfEmpty("other members"));
         string revision = survivors.Best.DatabaseLoss is null ? $" (revision {survivors.Best.Revision} or a little later)" : "";
         return $"Writes that were acknowledged after entry {survivors.Best.LastIndex}{revision} could be lost: "
-            + $"{absent} may have agreed on them without the members whose logs are here and whole.";
+            + $"{absent} may have agreed on them without the members whose logs are here and intact.";
     }
 }

@@ -35,7 +35,7 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
         {
             lines.Add(survivors.AllMembers.Any(member => member.Id == report.MemberId)
                 ? Start(report.LastKnown, report.Path, logOf(report) is { } log ? ["--wal-dir", log] : [])
-                : $"  # never start {report.Path} again: its member was removed. Add it anew, with an empty directory");
+                : $"  # never start {report.Path} again: its member was removed. Add it again, with an empty directory");
         }
 
         if (survivors.IsChanging)
@@ -60,7 +60,7 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
     public List<string> Grow(bool hadSeparateLog)
     {
         ClusterMember first = addresses.Move(survivors.Best.LastKnown) with { IsLearner = false };
-        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are as they were."];
+        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are unchanged."];
         if (hadSeparateLog)
         {
             lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
@@ -70,11 +70,11 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
             + "empty ones.");
         lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
         lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
-        lines.Add("Never start a member on its old directory again: it is of the old cluster.");
+        lines.Add("Never start a member on its old directory again: it belongs to the old cluster.");
         if (survivors.MayHaveLost)
         {
-            lines.Add("Clients that keep what they have read, such as Kubernetes' API servers, must be restarted: revisions "
-                + "may be given out again.");
+            lines.Add("Clients that cache what they have read, such as Kubernetes' API servers, must be restarted: revisions "
+                + "may be reused.");
         }
 
         return lines;

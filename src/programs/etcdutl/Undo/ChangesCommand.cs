@@ -101,7 +101,7 @@ internal sealed class ChangesCommand(UtlContext context, Terminal terminal)
         long first = _since.Revision ?? 1;
         if (_since.Time is { } start && times.BeginAfter(start))
         {
-            _output.Note($"The members know no times back to {Moments.Text(start)}, so all changes are listed.");
+            _output.Note($"The members have no timestamps as far back as {Moments.Text(start)}, so all changes are listed.");
         }
         else if (_since.Time is { } known)
         {

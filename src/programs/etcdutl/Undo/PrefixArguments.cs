@@ -21,7 +21,7 @@ internal static class PrefixArguments
                 "Read past revisions from the backup in this folder or at s3://BUCKET/PREFIX, instead of from the running "
                 + "cluster")
             .Add("history", FlagSet.Kind.Text, "",
-                "Which part of the backup in --from to read, such as history-0001. A backup starts a new part, called a history, "
+                "Backup series to read from --from, such as history-0001. A backup starts a new series "
                 + "whenever the cluster is wiped or restored");
         StoreFlags.Add(flags);
         flags.Add(ConnectionFlags.Define(CommandTimeout));

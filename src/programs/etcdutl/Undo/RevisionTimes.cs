@@ -67,8 +67,8 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         _marks.TakeWhile(mark => mark.Seconds < seconds).Select(mark => (long?)mark.Revision).LastOrDefault();
 
     private CommandException Unknown(DateTimeOffset time) => new(ExitCodes.Error, (_marks.Count == 0
-        ? "no member tells the times of its revisions (Go etcd has none, nor has a member with --console=false)"
-        : $"the members know no times of revisions before {Moments.Text(1000 * (_marks[0].Seconds + 1))}, "
+        ? "no member reports revision timestamps (Go etcd has none, nor has a member with --console=false)"
+        : $"the members have no revision timestamps before {Moments.Text(1000 * (_marks[0].Seconds + 1))}, "
             + $"and {Moments.Text(time)} is earlier") + ": give a revision instead, or a backup with --from");
 
     private static async Task<List<(long Seconds, long Revision)>> AskAsync(EtcdClient client, string endpoint,

@@ -89,8 +89,9 @@ internal sealed class TargetChoice(FlagSet flags, (long? Revision, DateTimeOffse
         int voters = (await live.Client.ListMembersAsync(cancellation).ConfigureAwait(false)).Count(member => !member.IsLearner);
         if (times.MembersAt(time) < Majority.Of(voters))
         {
-            string doubt = $"Only {times.MembersAt(time)} of {voters} members told the revision of that time. It is too early if "
-                + "they were behind or cut off then. Name all members in --endpoints, or check it with `etcdutl changes`.";
+            string doubt = $"Only {times.MembersAt(time)} of {voters} members reported the revision at that time. It is too "
+                + "early if they were behind or cut off then. Name all members in --endpoints, or check it "
+                + "with `etcdutl changes`.";
             output.Say(flags.Boolean("yes")
                 ? throw new CommandException(ExitCodes.Error, $"{doubt} With --yes, give all members or --revision.")
                 : doubt);

@@ -159,8 +159,8 @@ internal sealed class UndoCommand
         }
         catch (OtherClusterException error)
         {
-            throw new CommandException(ExitCodes.Error, "the backup is of another cluster, or from before a restore: "
-                + $"{error.Message}. Nothing was written. To use it all the same, add --other-cluster");
+            throw new CommandException(ExitCodes.Error, "the backup is from another cluster, or from before a restore: "
+                + $"{error.Message}. Nothing was written. To use it anyway, add --other-cluster");
         }
         finally
         {

@@ -42,7 +42,7 @@ internal sealed class BackupCatalog
     {
         var catalog = new BackupCatalog(store);
         return catalog.All.Count > 0 || Readme.IsIn(store) ? catalog
-            : throw new BackupException($"{store.Location} is no backup: it was not made by `etcdutl backup run`"
+            : throw new BackupException($"{store.Location} is not a backup: it was not made by `etcdutl backup run`"
                 + (store.ListTop().Count == 0 ? ". It is empty; if it is a mount point, mount it" : ""));
     }
 
@@ -56,7 +56,7 @@ internal sealed class BackupCatalog
         IReadOnlyList<string> names = store.ListTop();
         if (names.Count > 0 && !names.Any(name => FileNames.NumberOfHistory(name) > 0) && !Readme.IsIn(store))
         {
-            throw new BackupException($"{store.Location} is no backup, and not empty: nothing was changed there");
+            throw new BackupException($"{store.Location} is not a backup, and is not empty: nothing was changed there");
         }
 
         IDisposable claim = store.Claim();
@@ -75,7 +75,7 @@ internal sealed class BackupCatalog
     /// <exception cref="BackupException">There is no such history.</exception>
     public BackupHistory Find(string name) => Restorable.FirstOrDefault(history => history.Name == name)
         ?? throw new BackupException(
-            $"the backup has no history {GoText.Quote(name)} to restore. It has:\n{Describe(Restorable)}");
+            $"the backup has no series {GoText.Quote(name)} to restore. It has:\n{Describe(Restorable)}");
 
     /// <summary>
     /// Says why a history is not of the cluster that the backup followed before. Null if nothing says so, or if the operator has
@@ -102,7 +102,7 @@ internal sealed class BackupCatalog
 
         long first = history.Bases is [var file, ..] ? file.Revision : history.End;
         return history.Head.ClusterId != before.Head.ClusterId || first <= before.End
-            ? $"it is of another cluster than {before.Name}, or of an older state of it"
+            ? $"it is from a different cluster than {before.Name}, or from an older state of it"
             : WhyUnexpected(before);
     }
 
@@ -116,7 +116,7 @@ internal sealed class BackupCatalog
         BackupHistory history = Find(name);
         if (history != Histories[^1])
         {
-            throw new BackupException($"only the newest history, {Histories[^1].Name}, can be accepted");
+            throw new BackupException($"only the newest series, {Histories[^1].Name}, can be accepted");
         }
 
         if (!history.IsAccepted)

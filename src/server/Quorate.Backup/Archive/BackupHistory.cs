@@ -167,7 +167,7 @@ internal sealed class BackupHistory
         }
 
         return Read(last.Name).LastOrDefault() is { Position: { } position } record ? (position, Stamp.Of(record))
-            : throw new DamagedBackupException(PathOf(last.Name), "its last record is no position");
+            : throw new DamagedBackupException(PathOf(last.Name), "its last record is not a position");
     }
 
     private static Expiry? ParseExpiry(string name) =>

@@ -26,7 +26,7 @@ internal sealed class HashedReader(Stream file, string path) : ReadOnlyStream
             if (read == 0)
             {
                 return _hash.GetCurrentHash().AsSpan().SequenceEqual(_buffer.AsSpan(0, _end)) ? 0
-                    : throw new DamagedBackupException(path, "its checksum is another one");
+                    : throw new DamagedBackupException(path, "its checksum does not match");
             }
 
             _end += read;

@@ -63,7 +63,7 @@ internal static class RecordFile
         var buffer = new byte[1024];
         if (!Fill(content, ref buffer, FirstLine.Length) || !buffer.AsSpan().StartsWith(FirstLine))
         {
-            throw new DamagedBackupException(path, "it is no file of this version's backups");
+            throw new DamagedBackupException(path, "it is not a backup file that this version recognizes");
         }
 
         bool hasUnknown = false;
@@ -71,7 +71,7 @@ internal static class RecordFile
         {
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
             Record record = (size >= 0 && Fill(content, ref buffer, size) ? Parse(buffer.AsSpan(0, size)) : null)
-                ?? throw new DamagedBackupException(path, "it has bytes that are no record");
+                ?? throw new DamagedBackupException(path, "it contains an invalid record");
             hasUnknown |= record.ContentCase == Record.ContentOneofCase.None;
             yield return record;
         }

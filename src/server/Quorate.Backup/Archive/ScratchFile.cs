@@ -54,7 +54,7 @@ internal sealed class ScratchFile : IDisposable
         {
             try
             {
-                return room >= size ? new ScratchFile(place) : throw new IOException($"{place} has room for {room}");
+                return room >= size ? new ScratchFile(place) : throw new IOException($"{place} has free space for {room}");
             }
             catch (Exception error) when (error is IOException or UnauthorizedAccessException)
             {
@@ -63,7 +63,7 @@ internal sealed class ScratchFile : IDisposable
         }
 
         throw new IOException(
-            $"no place for a temporary file of {size} bytes: {string.Concat(failures)}set TMPDIR to a directory");
+            $"no space for a temporary file of {size} bytes: {string.Concat(failures)}set TMPDIR to a directory");
     }
 
     public void Dispose()

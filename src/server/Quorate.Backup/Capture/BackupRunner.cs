@@ -183,7 +183,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             CompleteUntil = asked.Wall,
             Sample = new Sample { Count = keys },
         };
-        report.Info("beginning a new history", ("name", name), ("reason", why.Reason), ("revision", head.Revision));
+        report.Info("starting a new backup series", ("name", name), ("reason", why.Reason), ("revision", head.Revision));
         using var writer = new SegmentWriter(store, new FileHead { ClusterId = head.ClusterId, Unexpected = unexpected },
             position, 0, asked);
         using ClosedSegment first = writer.Close(asked);

@@ -165,7 +165,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHi
         backlog.Check(asked, head.Revision, writer.Revision);
         if (backlog.FruitlessChecks * run.Options.Tick > s_patience)
         {
-            throw Lost($"the member tells no changes after revision {writer.Revision}, and the cluster is at {head.Revision}");
+            throw Lost($"the member reports no changes after revision {writer.Revision}, and the cluster is at {head.Revision}");
         }
     }
 

@@ -140,7 +140,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
             return (await source.ReadHeadAsync(_ended.Token).ConfigureAwait(false)).ClusterId == history.Head.ClusterId
                 && await source.HasAsync(sample, revision, _ended.Token).ConfigureAwait(false)
                 ? await job(pace == run.Hashes ? patient : source, revision).ConfigureAwait(false)
-                : throw new IOException("this member has other keys than the one that is followed");
+                : throw new IOException("this member's keys differ from those of the followed member");
         });
     }
 

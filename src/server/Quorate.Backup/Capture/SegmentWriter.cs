@@ -130,7 +130,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         {
             if (change.Kv.ModRevision != at && change.Kv.ModRevision != at + 1)
             {
-                throw new HistoryLostException($"the cluster told revision {change.Kv.ModRevision} after {at}");
+                throw new HistoryLostException($"the cluster sent revision {change.Kv.ModRevision} after {at}");
             }
 
             at = change.Kv.ModRevision;

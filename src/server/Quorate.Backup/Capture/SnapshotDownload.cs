@@ -67,7 +67,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
         file.ReadExactly(stored);
         if (!hash.GetHashAndReset().AsSpan().SequenceEqual(stored))
         {
-            throw new DamagedBackupException(name, "its checksum is another one");
+            throw new DamagedBackupException(name, "its checksum does not match");
         }
     }
 

@@ -15,7 +15,7 @@ internal static class DirectoryReader
     {
         if (!Directory.Exists($"{path}/member"))
         {
-            throw new BackupException($"{path} is no data directory of a member: there is no {path}/member");
+            throw new BackupException($"{path} is not a member's data directory: there is no {path}/member");
         }
 
         if (wal.Length == 0 && !Directory.Exists($"{path}/member/wal"))

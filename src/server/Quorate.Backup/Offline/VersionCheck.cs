@@ -10,7 +10,7 @@ internal static class VersionCheck
     /// <param name="current">The version of the directory's cluster.</param>
     public static IEnumerable<string> FindObstacles(DirectoryReport report, Version current, Version target)
     {
-        const string Remedy = "start the member with its present version, write some keys, and stop it when its log says "
+        const string Remedy = "start the member with its current version, write some keys, and stop it when its log says "
             + "\"saved snapshot to disk\" (--snapshot-count=100 makes that soon)";
         if (target < current)
         {
@@ -20,7 +20,7 @@ internal static class VersionCheck
 
         if (target.Minor > current.Minor + 1)
         {
-            yield return $"a cluster is updated one minor version at a time: go to 3.{current.Minor + 1} first";
+            yield return $"a cluster is upgraded one minor version at a time: go to 3.{current.Minor + 1} first";
         }
 
         if (target.Minor >= 7 && report.OldEntries > 0)
@@ -36,16 +36,16 @@ internal static class VersionCheck
 
         if (target.Minor == 6 && report.HasOldKeys)
         {
-            yield return "it refuses keys of the API v2, which the newest snapshot or the log has: delete them with the "
-                + $"present version; then {Remedy}";
+            yield return "it refuses keys of the v2 API, which the newest snapshot or the log has: delete them with the "
+                + $"current version; then {Remedy}";
         }
         else if (target.Minor == 6 && report.OldRequests > 0)
         {
-            yield return $"its log has {report.OldRequests} requests of the API v2, at which 3.6 stops: {Remedy}";
+            yield return $"its log has {report.OldRequests} requests of the v2 API, at which 3.6 stops: {Remedy}";
         }
         else if (target.Minor >= 7 && report.HasOldKeys)
         {
-            yield return "it would destroy the keys of the API v2: copy what you need and delete them with the present version";
+            yield return "it would destroy the keys of the v2 API: copy what you need and delete them with the current version";
         }
 
         ClusterMember[] extra = [.. report.StoredMembers.Where(member => !report.Cluster.Members.ContainsKey(member.Id))];

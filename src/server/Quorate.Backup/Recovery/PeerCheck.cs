@@ -48,7 +48,7 @@ internal sealed class PeerCheck(Func<TlsClient> readTls)
             switch (empty)
             {
                 case null:
-                    return $"{(member.IsStarted ? member.Name : member.HexId)} answers at {url}";
+                    return $"{(member.IsStarted ? member.Name : member.HexId)} responds at {url}";
                 case { Obstacle: null }:
                     return null;
                 case { Obstacle: var obstacle } when attempt == MaxAttempts:

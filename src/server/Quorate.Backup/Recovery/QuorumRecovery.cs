@@ -27,7 +27,7 @@ internal static class QuorumRecovery
         {
             throw new BackupException($"{string.Join(", ", answering)}: stop all members first, or there "
                 + "would be two clusters. Empty members with --join may keep running; with TLS, give --profile, or "
-                + "--cacert, --cert and --key to ask them. If what answers is no member, or this is a drill with copies, "
+                + "--cacert, --cert and --key to ask them. If that server is not a member, or this is a drill with copies, "
                 + "add --skip-peer-check");
         }
     }

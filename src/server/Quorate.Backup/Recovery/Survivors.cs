@@ -14,14 +14,14 @@ internal sealed class Survivors
     {
         if (reports.Select(report => report.ClusterId).Distinct().Count() > 1)
         {
-            throw new BackupException("the directories are of different clusters:\n"
+            throw new BackupException("the directories belong to different clusters:\n"
                 + string.Join('\n', reports.Select(report => $"  {report.Path}: cluster {report.ClusterId:x}")));
         }
 
         if (reports.Any(one => reports.Any(other => History.Differ(one.History, other.History))))
         {
-            throw new BackupException("the directories are of different foundings, restores or recoveries, "
-                + "and would each become a cluster of their own. Decide for one history, and name only its directories:\n"
+            throw new BackupException("the directories come from different bootstraps, restores or recoveries, "
+                + "and would each become a cluster of their own. Choose one cluster lineage, and name only its directories:\n"
                 + string.Join('\n', reports.Select(report =>
                     $"  {report.Path}: history {report.History?.ToString() ?? "unknown"}")));
         }
@@ -114,7 +114,7 @@ internal sealed class Survivors
             DirectoryReport[] parts = alone.Length > 1 ? alone : [other!, Reports.First(other!.Contradicts)];
             throw new BackupException(
                 $"{string.Join(" and ", parts.Select(report => report.Path))} would each become a cluster of their own: "
-                + "they have agreed on different things since they were one. Decide for one of them, and name it alone");
+                + "they have agreed on different things since they were one. Choose one of them, and name it alone");
         }
     }
 }

@@ -91,7 +91,7 @@ internal static class BackupRestore
             notes.AddRange(metadata.Write(backend, plan.LeaseSeconds));
             if (backend.ReadAll(Buckets.Alarm).Count > 0)
             {
-                notes.Add("An alarm of the old cluster is still on, so that writes may be refused: "
+                notes.Add("An alarm of the old cluster is still active, so writes may be refused: "
                     + "see `etcdctl alarm list`, and `etcdctl alarm disarm`.");
             }
 

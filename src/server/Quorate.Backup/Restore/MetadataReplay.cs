@@ -188,8 +188,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         if (used.Count(id => !ofBase.Contains(id)) is > 0 and int count)
         {
             yield return count == 1
-                ? "A lease that was granted after the snapshot was made again: its keys are deleted when nobody renews it."
-                : $"{count} leases that were granted after the snapshot were made again: "
+                ? "A lease that was granted after the snapshot was recreated: its keys are deleted when nobody renews it."
+                : $"{count} leases that were granted after the snapshot were recreated: "
                     + "their keys are deleted when nobody renews them.";
         }
 
@@ -224,7 +224,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
         if (Restored is null)
         {
-            yield return "Users and roles are those of the snapshot, whose .info file is lost: later changes cannot be told.";
+            yield return "Users and roles are those of the snapshot, whose .info file is lost: later changes are unknown.";
         }
         else if (!HasWantedAccounts)
         {
@@ -237,8 +237,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         }
         else if (AdministrationText.HidesPasswordChanges(Restored))
         {
-            yield return "The cluster did not tell when a password was changed or authentication was turned on, as etcd 3.4 does "
-                + "not: these are as in the last snapshot.";
+            yield return "The cluster did not report when a password was changed or authentication was turned on, as etcd 3.4 "
+                + "does not: these are as in the last snapshot.";
         }
 
         if (_wanted is not null && _next is { Previous: { } previous } && IsByPoint(previous)

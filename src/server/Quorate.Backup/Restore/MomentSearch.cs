@@ -49,7 +49,7 @@ internal static class MomentSearch
         {
             // The gaps that are left come from a wrong clock, and nobody knows on which side of them it was wrong.
             return gaps.Count == 0 && before is var (history, index) ? Resolve(history, index, time)
-                : throw new BackupException($"the backup has nothing of {Moments.Text(time)}"
+                : throw new BackupException($"the backup has no data for {Moments.Text(time)}"
                     + (before is null ? "" : ". It did not run then, or the clock of its host was wrong: use --revision")
                     + $". It has:\n{catalog.Describe(histories)}");
         }

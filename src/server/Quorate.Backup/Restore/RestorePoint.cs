@@ -49,7 +49,7 @@ internal sealed record RestorePoint(BackupHistory History, long Revision, long S
 
     private static RestorePoint FindLatest(BackupCatalog catalog, IReadOnlyList<BackupHistory> histories) =>
         histories.Count > 1 && catalog.WhyUnexpected(histories[^1]) is { } reason
-            ? throw new BackupException($"{histories[^1].Name} is the newest history, but was not expected: {reason}. "
+            ? throw new BackupException($"{histories[^1].Name} is the newest backup series, but was not expected: {reason}. "
                 + $"Choose one:\n{catalog.Describe(histories)}")
             : new RestorePoint(histories[^1], histories[^1].End, 0, []);
 
@@ -59,7 +59,7 @@ internal sealed record RestorePoint(BackupHistory History, long Revision, long S
             [var only] => new RestorePoint(only, revision, 0, []),
             [] => throw new BackupException(
                 $"revision {revision} is not in the backup, which has:\n{catalog.Describe(histories)}"),
-            var several => throw new BackupException($"revision {revision} is in several histories, and may have other keys in "
-                + $"each. Add one of:\n{catalog.Describe(several)}"),
+            var several => throw new BackupException($"revision {revision} is in several backup series, and its keys may differ "
+                + $"in each. Add one of:\n{catalog.Describe(several)}"),
         };
 }

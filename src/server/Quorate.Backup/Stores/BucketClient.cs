@@ -215,12 +215,12 @@ internal sealed class BucketClient : IDisposable
             AmazonS3Exception { ErrorCode: "PermanentRedirect" or "AuthorizationHeaderMalformed" } refusal =>
                 $"the bucket may be in another region, which --s3-region names ({refusal.ErrorCode}: {refusal.Message})",
             AmazonS3Exception { StatusCode: > 0 } refusal =>
-                $"{service} answers with the status {(int)refusal.StatusCode} ({refusal.ErrorCode}: {refusal.Message})",
+                $"{service} responds with status {(int)refusal.StatusCode} ({refusal.ErrorCode}: {refusal.Message})",
             { InnerException: AuthenticationException cause } =>
                 $"no TLS connection to {service}; --s3-cacert names a private CA ({cause.Message})",
-            _ when IsTimeout(error) => $"{service} does not answer in time",
+            _ when IsTimeout(error) => $"{service} does not respond in time",
             HttpRequestException or IOException => $"the connection to {service} failed ({error.GetBaseException().Message})",
-            AmazonUnmarshallingException or XmlException => $"{service} does not answer like S3; check its port",
+            AmazonUnmarshallingException or XmlException => $"{service} does not respond like S3; check its port",
             { InnerException: { } cause } => $"{error.Message} ({cause.Message})",
             _ => error.Message,
         };

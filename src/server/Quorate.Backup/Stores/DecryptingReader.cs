@@ -34,7 +34,7 @@ internal sealed class DecryptingReader(Stream file, EncryptionKey key, string na
             ?? throw new DamagedBackupException(path, "it does not begin like an encrypted file");
         return FileCipher.IsFor(header, key)
             ? new FileCipher(key, header, name)
-            : throw new DamagedBackupException(path, "it is encrypted with another key than the rest of the backup");
+            : throw new DamagedBackupException(path, "it is encrypted with a different key than the rest of the backup");
     }
 
     private void ReadChunk()

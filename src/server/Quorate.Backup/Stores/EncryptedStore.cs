@@ -96,7 +96,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
 
         if (key is not null && IsWrong(key, encrypted))
         {
-            throw new BackupException($"{Location} is encrypted with another key than the one in {key.Path}");
+            throw new BackupException($"{Location} is encrypted with a different key than the one in {key.Path}");
         }
 
         _isKeyChecked = names.Length > 0;

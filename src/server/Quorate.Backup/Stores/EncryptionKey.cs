@@ -24,8 +24,8 @@ internal sealed class EncryptionKey
             : null;
         if ((text?.Length ?? content.Length) < Shortest || content.Length > LongestFile)
         {
-            throw BackupException.InvalidArgument($"{path} is no key: a key file has {Shortest} to {LongestFile} random bytes "
-                + "or characters. Make one with `openssl rand -hex 32`");
+            throw BackupException.InvalidArgument($"{path} is not a valid key: a key file has {Shortest} to {LongestFile} "
+                + "random bytes or characters. Make one with `openssl rand -hex 32`");
         }
 
         _secret = text ?? content.TrimEnd("\r\n"u8).ToArray();

@@ -36,7 +36,7 @@ internal sealed class FolderStore(string path) : IBackupStore
         _claim?.Check();
         if (File.Exists(path))
         {
-            throw new BackupException($"{path} is no backup, but a file: nothing was changed there");
+            throw new BackupException($"{path} is a file, not a backup: nothing was changed there");
         }
 
         return Directory.Exists(path) ? [.. LocalFileSystem.Instance.List(path).Where(name => !IsHidden(name))] : [];

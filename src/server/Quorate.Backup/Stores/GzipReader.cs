@@ -59,7 +59,7 @@ internal sealed class GzipReader : ReadOnlyStream
                 {
                     return _buffer.AsSpan(0, _end).SequenceEqual(GzipTrailer.For(_hash))
                         ? 0
-                        : throw new DamagedBackupException(path, "its checksum is another one");
+                        : throw new DamagedBackupException(path, "its checksum does not match");
                 }
 
                 _end += read;

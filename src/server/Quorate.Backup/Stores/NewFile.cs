@@ -7,5 +7,5 @@ internal abstract class NewFile : WriteOnlyStream
     /// <exception cref="IOException">The name is taken, or the store failed; in that case the file may have appeared.</exception>
     public abstract void Complete();
 
-    public static IOException NameIsTaken(string path) => new($"{path} exists already, and is never replaced");
+    public static IOException NameIsTaken(string path) => new($"{path} already exists, and is never replaced");
 }

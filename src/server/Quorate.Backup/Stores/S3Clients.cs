@@ -63,7 +63,7 @@ internal static class S3Clients
 
         if (!Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) || url.Scheme is not ("http" or "https"))
         {
-            throw BackupException.InvalidArgument($"the S3 endpoint {endpoint} is no URL such as https://s3.example.com:9000");
+            throw BackupException.InvalidArgument($"the S3 endpoint {endpoint} is not a URL such as https://s3.example.com:9000");
         }
 
         (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region);

@@ -46,7 +46,7 @@ internal sealed class S3Download(BucketClient bucket, string name, GetObjectResp
                 string range = _response.ContentRange ?? "bytes 0-";
                 if (_response.ETag != _version || !range.StartsWith($"bytes {_received}-", StringComparison.Ordinal))
                 {
-                    throw new InvalidDataException("the download broke off, and the service does not continue the same file");
+                    throw new InvalidDataException("the download was interrupted, and the service cannot resume it");
                 }
             }
 

@@ -51,7 +51,7 @@ internal static class BackupCheck
         if (catalog.WhyUnexpected(catalog.Histories[^1]) is { } reason)
         {
             (maxAge is null ? say : faults.Add)($"{catalog.Histories[^1].Name} was not expected: {reason}. "
-                + "Restore the history before it, or confirm it with `etcdutl backup accept`");
+                + "Restore the series before it, or confirm it with `etcdutl backup accept`");
         }
 
         if (CompleteUntil(before) is { } complete)

@@ -118,7 +118,7 @@ internal sealed class HistoryCheck
         if (others is not [{ Head: { } head }, ..] || head.ClusterId != _history.Head.ClusterId || head.After != segment.After
             || revision != segment.Through)
         {
-            throw new DamagedBackupException(path, "it is of another cluster, or has other revisions than its name says");
+            throw new DamagedBackupException(path, "it is from another cluster, or its revisions do not match its name");
         }
 
         _hashes.AddRange(others.Select(record => record.Hash).OfType<ClusterHash>());
@@ -131,7 +131,7 @@ internal sealed class HistoryCheck
         string path = _history.PathOf(file.Name);
         if (!_history.Files.ContainsKey(file.InfoName))
         {
-            _faults.Add($"{_history.PathOf(file.InfoName)} is missing: when the snapshot was taken cannot be told");
+            _faults.Add($"{_history.PathOf(file.InfoName)} is missing: when the snapshot was taken is unknown");
         }
 
         using var scratch = ScratchFile.Create(_history.Store, SnapshotContent.SizeOf(_history, file));
@@ -186,7 +186,7 @@ internal sealed class HistoryCheck
         {
             _faults.Add($"{_history.PathOf(file.Name)} and the changes after it have the hash {hash} at revision "
                 + $"{expected.Revision}, but the cluster had {expected.Hash}: "
-                + "they are of different histories, or a member had wrong data");
+                + "they are from different cluster lineages, or a member had wrong data");
         }
     }
 }

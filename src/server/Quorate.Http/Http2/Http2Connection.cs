@@ -145,7 +145,7 @@ internal sealed class Http2Connection
         uint incomplete = Requests.IncompleteStream;
         if (incomplete != 0 && (frame.Type != FrameType.Continuation || frame.StreamId != incomplete))
         {
-            throw new Http2Exception(Http2Error.Protocol, "a header block is not whole");
+            throw new Http2Exception(Http2Error.Protocol, "a header block is incomplete");
         }
 
         if (!_hasSettings && (frame.Type != FrameType.Settings || frame.Has(FrameFlags.Acknowledge)))

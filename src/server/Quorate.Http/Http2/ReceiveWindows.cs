@@ -70,7 +70,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     {
         if (stream is not null && (stream.ReceiveWindow -= count) < 0)
         {
-            throw new Http2Exception(Http2Error.FlowControl, "more data than there is room for");
+            throw new Http2Exception(Http2Error.FlowControl, "the flow control window was exceeded");
         }
 
         _unacknowledged += count;

@@ -75,7 +75,7 @@ public static class RowCodec
     private static ulong ReadVarint(ReadOnlySpan<byte> row, ref int position) =>
         Varint.TryRead(row, ref position, out ulong value) ? value : throw Malformed();
 
-    private static Storage.StorageException Malformed() => new("bucket key: a row is no mvccpb.KeyValue");
+    private static Storage.StorageException Malformed() => new("bucket key: a row is not an mvccpb.KeyValue");
 
     private static int NumberSize(long value) => value == 0 ? 0 : 1 + Varint.SizeOf((ulong)value);
 

@@ -68,7 +68,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         {
             if (memory.IsRelayed)
             {
-                throw new InvalidOperationException("the member's response broke off");
+                throw new InvalidOperationException("the member's response was interrupted");
             }
 
             memory.Release();

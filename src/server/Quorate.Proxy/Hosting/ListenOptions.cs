@@ -20,7 +20,7 @@ internal sealed class ListenOptions(FlagReader flags)
         "idle time after which the proxy pings a client; 0 disables pings");
 
     public TimeSpan PingTimeout { get; } = flags.Duration("grpc-keepalive-timeout", "20s",
-        "time to wait for a client to answer a ping before closing its connection; 0 disables pings");
+        "time to wait for a client to respond to a ping before closing its connection; 0 disables pings");
 
     public long MaxConcurrentStreams { get; } = flags.Integer("max-concurrent-streams", "4294967295",
         "maximum number of concurrent calls on each client connection");

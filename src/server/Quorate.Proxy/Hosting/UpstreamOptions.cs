@@ -21,7 +21,7 @@ internal sealed class UpstreamOptions(FlagReader flags)
         "idle time after which the proxy pings a member, at least 10s; 0 disables pings");
 
     public TimeSpan PingTimeout { get; } = flags.Duration("dial-keepalive-timeout", "20s",
-        "time to wait for a member to answer a ping before closing the connection, at least 1s");
+        "time to wait for a member to respond to a ping before closing the connection, at least 1s");
 
     public bool PingsWhenIdle { get; } = flags.Boolean("permit-without-stream", "ping members even when no call is in progress");
 
@@ -36,5 +36,5 @@ internal sealed class UpstreamOptions(FlagReader flags)
         "do not verify the members' certificates (insecure; for testing only)");
 
     public bool NeverReadsBackwards { get; } = flags.Boolean("experimental-serializable-ordering",
-        "never answer a serializable read with a revision older than one that this proxy has already returned");
+        "never serve a serializable read with a revision older than one that this proxy has already returned");
 }

@@ -90,7 +90,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
             catch (TimeoutException)
             {
                 // The stream is stuck. End it, so that all waiting renewals are repeated at another member.
-                Fail(_stream, new RpcException(new Status(StatusCode.Unavailable, "no answer in time")));
+                Fail(_stream, new RpcException(new Status(StatusCode.Unavailable, "no response in time")));
                 throw;
             }
         }

@@ -288,7 +288,7 @@ internal sealed class Applier : Worker
     {
         if (!EntryPayload.TryReadId(entry.Data.Span, out ulong id, out bool isV2))
         {
-            _log.Error("ignored an entry that is no request", ("index", entry.Index));
+            _log.Error("ignored an entry that is not a request", ("index", entry.Index));
             return;
         }
 

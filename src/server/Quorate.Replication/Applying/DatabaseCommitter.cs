@@ -165,7 +165,7 @@ internal sealed class DatabaseCommitter : Worker
             UpdateDiskSpace(isCommitted: IsIdle && _backend.PendingOperations == 0);
             if (_backend.Recheck())
             {
-                _log.Error("somebody removed the database's file; it was written anew", ("path", _backend.Path));
+                _log.Error("the database file was deleted and has been rewritten", ("path", _backend.Path));
             }
         }
 

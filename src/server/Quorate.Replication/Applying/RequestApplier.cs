@@ -146,7 +146,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     {
         if (EtcdVersion.ParseMinor(text) is not { } version)
         {
-            log.Error("ignored a cluster version that is none", ("cluster-version", text));
+            log.Error("ignored an invalid cluster version", ("cluster-version", text));
             return;
         }
 
@@ -268,7 +268,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         {
             log.Warn("members of etcd that were built with a Go before 1.24 may order the permissions of this role differently, "
                 + "so a later grant can give other rights there", ("role-name", request.Name),
-                ("remedy", "if `etcd --version` shows such a Go, update that member, then delete the role and add it again"));
+                ("remedy", "if `etcd --version` shows such a Go, upgrade that member, then delete the role and add it again"));
         }
 
         return response;

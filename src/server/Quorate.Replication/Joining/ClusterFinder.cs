@@ -117,7 +117,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             if (first is { } seen && History.Differ(seen.History, answer.History))
             {
                 throw new WaitException("waiting, because there are two clusters with the same id",
-                    $"{seen.Voter.Label} has the history {seen.History}, and {voter.Label} {answer.History}", History.Advice);
+                    $"{seen.Voter.Label} has lineage {seen.History}, and {voter.Label} {answer.History}", History.Advice);
             }
 
             first ??= answer.History is { } history ? (voter, history) : null;
@@ -127,7 +127,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             }
             else
             {
-                faults.Add($"{voter.Label} has another list of members");
+                faults.Add($"{voter.Label} has a different member list");
             }
         }
 
@@ -139,7 +139,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         }
 
         return agreeing.Count >= Majority.Of(voters.Length) ? agreeing
-            : throw new WaitException("waiting for a majority of the voters to answer at their peer URLs",
+            : throw new WaitException("waiting for a majority of the voters to respond at their peer URLs",
                 string.Join("; ", faults),
                 voters.All(voter => Preflight.IsOnLoopback(voter.PeerUrls)) && network.IsOnOtherHost(listing.Endpoint)
                     ? $"{Preflight.Loopback}: restart the voters with --join and without URLs on localhost"

@@ -181,9 +181,9 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];
         if (learners.Length >= Math.Max(options.MaxLearners, 1))
         {
-            throw new WaitException("waiting for the turn of this member, because the cluster has no room for another learner",
+            throw new WaitException("waiting to join, because the cluster has reached its learner limit",
                 string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
-                $"if that lasts, promote it, run `etcdctl member remove {learners[0].HexId}`, or raise --max-learners on all "
+                $"if this persists, promote it, run `etcdctl member remove {learners[0].HexId}`, or raise --max-learners on all "
                 + "members");
         }
     }
@@ -196,8 +196,8 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     {
         if (await finder.AskPeerAsync(own, cancellation).ConfigureAwait(false) is not null)
         {
-            throw new WaitException("waiting, because another running member answers at the peer URL of this member",
-                $"{own.Label} answers", "stop that member, or give this one another --name and --initial-advertise-peer-urls");
+            throw new WaitException("waiting, because another running member responds at the peer URL of this member",
+                $"{own.Label} responds", "stop that member, or give this one another --name and --initial-advertise-peer-urls");
         }
 
         if (!network.CalledIds.Contains(own.Id))
@@ -210,12 +210,12 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     private async Task<Version> ChooseVersionAsync(ClusterFinder finder, ClusterMember voter, CancellationToken cancellation)
     {
         Version cluster = await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false)
-            ?? throw new WaitException("waiting for the version of the cluster", $"{voter.Label} does not tell it");
+            ?? throw new WaitException("waiting for the version of the cluster", $"{voter.Label} does not report it");
         if (cluster < s_oldest || cluster > options.CompatVersion)
         {
             throw new BootstrapException("incompatible with current running cluster")
             {
-                Advice = cluster < s_oldest ? $"update the cluster from {cluster} to etcd 3.4" : EtcdVersion.RemedyFor(cluster),
+                Advice = cluster < s_oldest ? $"upgrade the cluster from {cluster} to etcd 3.4" : EtcdVersion.RemedyFor(cluster),
             };
         }
 

@@ -23,7 +23,7 @@ internal static class Founding
     {
         if (own.StaysLearner)
         {
-            throw Refused($"{own.Name} has --join-as-learner, and a learner cannot found a cluster");
+            throw Refused($"{own.Name} has --join-as-learner, and a learner cannot initialize a cluster");
         }
 
         if (size == 0 && own.JoinUrls is [string only] && EtcdUrl.Parse(only) is { IsUnix: false, Host: not "localhost" } url
@@ -83,7 +83,7 @@ internal static class Founding
     {
         if (outcome.Answer is not { } member)
         {
-            return $"{outcome.Endpoint} has not answered that it is empty: {outcome.Failure}";
+            return $"{outcome.Endpoint} has not confirmed that it is empty: {outcome.Failure}";
         }
 
         return member.Obstacle is null || member.Run == own.Run ? null : $"{member.Name} {member.Obstacle}";

@@ -93,7 +93,7 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private Concern[] FindFullLearners(ClusterView view) =>
         settings.StaysLearner && view.Members.Count - view.Voters.Length >= Math.Max(_options.MaxLearners, 1)
-            ? [new Concern(ConcernKind.CannotRejoin, 0, "Learners with --join-as-learner leave no room for another one, so no "
+            ? [new Concern(ConcernKind.CannotRejoin, 0, "Learners with --join-as-learner use up the learner limit, so no "
                 + "member can join, or rejoin after a lost disk. Raise --max-learners on all members")]
             : [];
 
@@ -102,7 +102,8 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         && view.DowngradeTarget is null
             ? [new Concern(ConcernKind.SettingsDiffer, member.Id, $"{_options.Name} has --compat-version="
                 + $"{_options.CompatVersion.ToString(2)}, so the cluster leaves {version.ToString(2)} with its last older "
-                + "member, which closes the way back. Unless you are upgrading, remove that setting and restart the member")]
+                + "member, after which going back needs a downgrade. Unless you are upgrading, remove that "
+                + "setting and restart the member")]
             : [];
 
     private async Task<string?> FindObstacleAsync(ClusterView view, List<MemberListing> answers,

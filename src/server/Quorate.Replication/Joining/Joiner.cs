@@ -192,7 +192,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
 
         string remedy = FindCallers() is null
-            ? "to found a new cluster, run `etcdctl cluster init`. If there is one already, "
+            ? "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, "
             : "members of a cluster call this one, so ";
         throw new WaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
             $"{remedy}check --join, or {ClusterFinder.Recovery}");
@@ -209,7 +209,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
                 return false;
             }
 
-            (request, _request, _takesRequests, _obstacle) = (_request.Value, null, false, "is founding a cluster");
+            (request, _request, _takesRequests, _obstacle) = (_request.Value, null, false, "is initializing a cluster");
         }
 
         try
@@ -217,7 +217,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
                 : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
             _directory!.Check();
-            _log.Info("founding a new cluster, because all members of --join are empty", ("voters", voters));
+            _log.Info("initializing a new cluster, because all members of --join are empty", ("voters", voters));
             request.Voters.SetResult(voters);
             return true;
         }

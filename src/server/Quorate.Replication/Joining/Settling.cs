@@ -127,7 +127,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         answers.RemoveAll(answer => answer.ClusterId != member.ClusterId);
         if (answers.Count == 0)
         {
-            throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for a voter of this member's cluster to answer",
+            throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for a voter of this cluster to respond",
                 string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)),
                 $"check --join, or {ClusterFinder.Recovery}");
         }
@@ -138,8 +138,8 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             && await _finder.AskPeerAsync(voter, member.Ending).ConfigureAwait(false) is var answer
             && answer?.IsOf(member.ClusterId, member.History) != true)
         {
-            throw new WaitException("waiting for a voter with the history of this member",
-                answer is null ? $"{voter.Label} does not answer" : $"{voter.Label} has the history {answer.History}",
+            throw new WaitException("waiting for a voter with this member's cluster lineage",
+                answer is null ? $"{voter.Label} does not respond" : $"{voter.Label} has lineage {answer.History}",
                 answer is null ? null : History.Advice);
         }
 

@@ -19,7 +19,7 @@ namespace Quorate.Replication.Membership;
 internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 {
     /// <summary>What an operator can do about two members with different histories.</summary>
-    public const string Advice = "one of the two has missed a restore or a recovery, or has lost its data and founded a new "
+    public const string Advice = "one of the two has missed a restore or a recovery, or has lost its data and bootstrapped a new "
         + "cluster. Nothing was deleted. Stop the member whose data you do not want, remove it (`etcdctl member remove`), add it "
         + "again (`etcdctl member add`), and start it with an empty data directory";
 

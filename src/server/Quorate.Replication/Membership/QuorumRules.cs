@@ -86,7 +86,7 @@ internal static class QuorumRules
         }
 
         string[] absent = [.. voters.Where(voter => !isConnected(voter.Id)).Select(voter =>
-            $"{voter.Label} {(voter.HasPublished ? "does not answer" : "has never started")}: start it, or remove it first with "
+            $"{voter.Label} {(voter.HasPublished ? "does not respond" : "has never started")}: start it, or remove it first with "
             + $"`etcdctl member remove {voter.HexId}`. If it runs at another peer URL, use `etcdctl member update`")];
         IEnumerable<string> faults = absent.Length > 0 ? absent : voters.Where(voter => !isSettled(voter.Id) || !voter.IsStarted)
             .Select(voter => $"{voter.Label} has only just connected: try again in a few seconds");

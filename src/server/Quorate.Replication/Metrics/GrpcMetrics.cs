@@ -31,7 +31,7 @@ public sealed class GrpcMetrics
         _handled = registry.Counters("grpc_server_handled_total", "Calls that ended.", ["grpc_code", .. labels]);
         _received = registry.Counters("grpc_server_msg_received_total", "Messages that came from clients.", labels);
         _sent = registry.Counters("grpc_server_msg_sent_total", "Messages sent to clients.", labels);
-        _times = isExtensive ? registry.Histograms("grpc_server_handling_seconds", "Time of a call.", s_bounds, labels) : null;
+        _times = isExtensive ? registry.Histograms("grpc_server_handling_seconds", "Call duration.", s_bounds, labels) : null;
         _requests = registry.Counters("etcd_server_client_requests_total", "Calls, by the version that the client says it has.",
             "client_api_version", "type");
     }

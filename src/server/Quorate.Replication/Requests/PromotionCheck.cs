@@ -33,7 +33,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
         double share = (double)progress.Match / Math.Max(1, node.LogEntries.Durable);
         return progress.IsLearner && share < ReadyShare && !IsPlanted(Bug.PromotesWhoNeverStarted)
-            ? NotReady($"the learner has {progress.Match} of {node.LogEntries.Durable} entries: see that it runs, and try again")
+            ? NotReady($"the learner has {progress.Match} of {node.LogEntries.Durable} entries: check that it is up, and retry")
             : null;
     }
 
@@ -133,7 +133,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
         if (await local.AskAsync(learner, cancellation).ConfigureAwait(false) is { IsOurs: false })
         {
-            return NotReady($"{learner.Label} does not answer: start it, or remove it with "
+            return NotReady($"{learner.Label} does not respond: start it, or remove it with "
                 + $"`etcdctl member remove {learner.HexId}`");
         }
 

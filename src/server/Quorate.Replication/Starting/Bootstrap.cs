@@ -140,7 +140,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 throw new BootstrapException($"{lost.Message}; {error.Message}; {Remedy}", error);
             }
 
-            throw new BootstrapException($"{lost.Message}; no other member gave its database; {Remedy}", lost);
+            throw new BootstrapException($"{lost.Message}; no other member sent its database; {Remedy}", lost);
         }
     }
 

@@ -94,13 +94,13 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             }
         }
 
-        IEnumerable<string> failures = _otherUrls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no answer"}");
+        IEnumerable<string> failures = _otherUrls.Select(url => $"{url}: {transport.LastFailureOf([url]) ?? "no response"}");
         throw new BootstrapException(
             "cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs")
         {
             Advice = _otherUrls.Length == 0
                 ? "--initial-cluster must also list the running members: use the settings that `etcdctl member add` prints"
-                : $"no other member of --initial-cluster answers ({string.Join("; ", failures)}): check that they run, that "
+                : $"no other member of --initial-cluster responds ({string.Join("; ", failures)}): check that they run, that "
                     + "these are their peer URLs, and that no firewall is in the way",
         };
     }
@@ -119,7 +119,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         int others = members.Count(member => !member.IsLearner && member.Name != options.Name), needed = (others + 1) / 2;
         return answers.Length >= needed ? (newest.ClusterId, members)
             : throw new BootstrapException(
-            $"cannot fetch cluster info from peer urls: {answers.Length} of {others} members answer, and it takes {needed} "
+            $"cannot fetch cluster info from peer urls: {answers.Length} of {others} members respond, and it takes {needed} "
                 + "to know who is in the cluster now");
     }
 

@@ -8,7 +8,7 @@ internal static class Refusals
 {
     public const string OutdatedData = "the data directory belongs to a former id of this member";
 
-    public const string SecondCluster = "this member has founded a second cluster with the id of the cluster that it belongs to";
+    public const string SecondCluster = "this member has bootstrapped a second cluster with the id of its original cluster";
 
     /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
     public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>

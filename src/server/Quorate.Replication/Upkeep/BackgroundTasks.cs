@@ -48,7 +48,7 @@ public sealed class BackgroundTasks : IAsyncDisposable
 
         _tasks.Add(RepeatAsync(options.CompactionHashInterval,
             stop => checks.CheckCompactionsAsync(options.CompactionHashAlarm, stop), "failed compaction hash check"));
-        _tasks.Add(RepeatAsync(s_spaceInterval, _ => WatchSpace(), "failed to look at the database's size"));
+        _tasks.Add(RepeatAsync(s_spaceInterval, _ => WatchSpace(), "failed to check the database size"));
         _tasks.Add(RepeatAsync(s_spaceInterval, _ => WatchFiles(), "failed to count open files"));
         _tasks.Add(RepeatAsync(s_stallInterval, _ => WatchStalls(), "failed to look for stalls"));
     }

@@ -102,7 +102,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
 
         if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Cluster is not null) is { } foreign)
         {
-            _log.Error("this member is of another cluster than its peers; waiting for members of its own",
+            _log.Error("this member belongs to a different cluster than its peers; waiting for members of its own",
                 _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)));
             return true;
         }
@@ -117,11 +117,11 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     {
         if (foreign.ClusterId == local.ClusterId)
         {
-            return $"history mismatch: {url} has the history {foreign.History}, this member {history.Current}; {History.Advice}";
+            return $"history mismatch: {url} has lineage {foreign.History}, this member {history.Current}; {History.Advice}";
         }
 
         string remedy = local.IsRestart
-            ? "start it with the data directory that belongs to these members, or remove this one and add the member anew"
+            ? "start it with the data directory that belongs to these members, or remove this one and add the member again"
             : "to join them, register this member there by 'etcdctl member add', and start it with an empty data directory, with "
                 + "the --initial-cluster that this prints and --initial-cluster-state=existing";
         return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}; {remedy}";
@@ -131,10 +131,10 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     {
         if (answer is not null)
         {
-            return $"{peer.Label}: another cluster answers there";
+            return $"{peer.Label}: another cluster responds there";
         }
 
-        string state = peer.HasPublished ? "does not answer" : "has never started";
+        string state = peer.HasPublished ? "does not respond" : "has never started";
         return local.Transport.LastFailureOf(peer.PeerUrls) is { } failure
             ? $"{peer.Label} {state} ({failure})"
             : $"{peer.Label} {state}";

@@ -74,6 +74,6 @@ internal sealed class PeerPatches(MemberContext local)
         _log.Warn("a member runs an old patch release of etcd that applies some writes differently, so its data can diverge",
             _log.Local, ("remote-peer-id", other.HexId), ("remote-peer-name", other.Name),
             ("remote-server-version", version), ("needed-version", old.Needed), ("differs-in", old.Differences),
-            ("remedy", $"update this member to {old.Needed} or later"));
+            ("remedy", $"upgrade this member to {old.Needed} or later"));
     }
 }

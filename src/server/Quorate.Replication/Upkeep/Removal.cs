@@ -123,7 +123,7 @@ internal sealed class Removal(MemberContext local)
 
         return isKnown
             ? "data-dir used by this member must be removed"
-            : "the remaining members do not answer: keep the data-dir of this member until they have a leader; "
+            : "the remaining members do not respond: keep the data-dir of this member until they have a leader; "
                 + "if they elect none, start it again";
     }
 

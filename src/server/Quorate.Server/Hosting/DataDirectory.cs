@@ -36,7 +36,7 @@ internal static class DataDirectory
         if (names.Contains(RestoredMember.UnfinishedDirectory))
         {
             throw new StartException(
-                "the data directory is of a restore that was interrupted; run `etcdutl snapshot restore` again",
+                "the data directory is from an interrupted restore; run `etcdutl snapshot restore` again",
                 ("data-dir", path));
         }
 

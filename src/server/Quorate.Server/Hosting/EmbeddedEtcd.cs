@@ -102,6 +102,6 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
         }
     }
 
-    [LoggerMessage(1, Microsoft.Extensions.Logging.LogLevel.Critical, "The etcd member has ended, and ends its host: {Reason}")]
+    [LoggerMessage(1, Microsoft.Extensions.Logging.LogLevel.Critical, "The etcd member stopped, so its host stops: {Reason}")]
     private partial void LogEnded(string reason);
 }

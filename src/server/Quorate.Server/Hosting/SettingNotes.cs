@@ -92,7 +92,7 @@ internal static class SettingNotes
 
         if (security.Cors.Value is [] or ["*"] && !security.ClientCertAuth.Value)
         {
-            log.Info("any page in a browser that reaches this member may write to it while it has no users; "
+            log.Info("any page in a browser that reaches this member may write to it while authentication is disabled; "
                 + "--cors with a list keeps other origins out");
         }
     }

@@ -27,7 +27,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
         {
             if (await FindStandingAsync(asker, context.RequestAborted) is not { } standing)
             {
-                await ErrorAsync(context, 503, "this member is stopping, or installs a snapshot");
+                await ErrorAsync(context, 503, "this member is stopping, or installing a snapshot");
                 return;
             }
 

@@ -274,7 +274,7 @@ internal sealed class Peer : IAsyncDisposable
     private void Check(HttpResponseMessage response, HttpStatusCode expected, HttpStatusCode removed)
     {
         ulong cluster = PeerHeaders.ClusterIdOf(response) ?? throw new HttpRequestException(
-            $"what answers there with status {(int)response.StatusCode} is no member of an etcd cluster");
+            $"the server responding with status {(int)response.StatusCode} is not a member of an etcd cluster");
         if (cluster != _transport.Identity.ClusterId)
         {
             // Start scripts wait for exactly this error (spec 06 §13).
@@ -297,7 +297,7 @@ internal sealed class Peer : IAsyncDisposable
         CheckHistory(PeerHeaders.HistoryOf(response));
         if (response.StatusCode != expected)
         {
-            throw new HttpRequestException($"peer {Id:x} answered {(int)response.StatusCode}");
+            throw new HttpRequestException($"peer {Id:x} responded with {(int)response.StatusCode}");
         }
     }
 

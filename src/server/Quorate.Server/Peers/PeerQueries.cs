@@ -116,7 +116,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     private static RemoteCluster ReadCluster(HttpResponseMessage response, byte[] body)
     {
         ulong clusterId = PeerHeaders.ClusterIdOf(response.EnsureSuccessStatusCode())
-            ?? throw new FormatException("what answers there is no member of an etcd cluster");
+            ?? throw new FormatException("the server there is not a member of an etcd cluster");
         string? standing = PeerHeaders.TextOf(response, PeerHeaders.Standing);
         using JsonDocument document = JsonDocument.Parse(body);
         return new RemoteCluster(clusterId,

@@ -133,7 +133,7 @@ public sealed partial class PeerTransport
                         return;
                     }
 
-                    failure = $"the member answered {(int)response.StatusCode}";
+                    failure = $"the member responded with {(int)response.StatusCode}";
                 }
                 catch (Exception error) when (IsFailure(error) || error is StorageException or TimeoutException)
                 {

@@ -53,7 +53,7 @@ public sealed partial class PeerTransport
             {
                 HttpStatusCode status = await (peer.PreCopy is { HasBegun: true } ahead
                     ? ahead.FinishAsync(message, database) : PostSnapshotAsync(peer, message, database)).ConfigureAwait(false);
-                failure = status == HttpStatusCode.NoContent ? null : $"the peer answered {(int)status}";
+                failure = status == HttpStatusCode.NoContent ? null : $"the peer responded with {(int)status}";
             }
         }
         catch (Exception error) when (IsFailure(error) || error is Storage.StorageException)

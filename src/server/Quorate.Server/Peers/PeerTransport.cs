@@ -205,7 +205,7 @@ public sealed partial class PeerTransport : IPeerTransport
         if (!_refusalsLogged.TryGetValue(peer, out long last) || Time.GetElapsedTime(last) >= s_refusalInterval)
         {
             _refusalsLogged[peer] = Time.GetTimestamp();
-            Log.Error("refused a member with the same cluster ID but another history", Log.Local,
+            Log.Error("refused a member with the same cluster ID but a different lineage", Log.Local,
                 ("local-member-history", Handler.History!.ToString()), ("remote-peer-id", peer.ToString("x")),
                 ("remote-peer-url", url), ("remote-peer-history", history!.ToString()), ("remedy", History.Advice));
         }

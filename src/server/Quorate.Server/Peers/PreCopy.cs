@@ -217,7 +217,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             return false;
         }
 
-        session.Done += status == HttpStatusCode.NoContent ? sent : throw new IOException($"the peer answered {(int)status}");
+        session.Done += status == HttpStatusCode.NoContent
+            ? sent
+            : throw new IOException($"the peer responded with {(int)status}");
         session.Progress.Report(session.Done, backend.SizeInUse);
         return hasMore;
     }

@@ -106,7 +106,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
         }
         catch (TimeoutException)
         {
-            peer.SetInactive("the peer takes nothing from its stream");
+            peer.SetInactive("the peer is not reading its stream");
             context.Abort();
         }
         finally

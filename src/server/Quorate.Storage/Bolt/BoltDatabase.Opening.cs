@@ -74,7 +74,7 @@ public sealed unsafe partial class BoltDatabase
 
         if (length < needed && Size >= needed)
         {
-            throw Damaged((ulong)(length / PageSize), $"the file has {length} bytes, {needed} are in use: it was cut off");
+            throw Damaged((ulong)(length / PageSize), $"the file has {length} bytes, {needed} are in use: it was truncated");
         }
     }
 

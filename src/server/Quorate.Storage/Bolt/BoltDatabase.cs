@@ -58,7 +58,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         if (_fileLength < needed)
         {
             throw new BoltException(
-                $"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was cut off");
+                $"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was truncated");
         }
 
         _sizeAtOpening = needed;
@@ -229,7 +229,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         if (_file.Length < _fileLength)
         {
             throw new BoltException(
-                $"{Path}: the file has {_file.Length} bytes, {_fileLength} expected: somebody else cut it off");
+                $"{Path}: the file has {_file.Length} bytes, {_fileLength} expected: another process truncated it");
         }
 
         _isWriting = true;

@@ -67,7 +67,7 @@ public sealed class BoltWriteTransaction : IDisposable
             ReadOnlySpan<byte> value = leaf.Items[index].Value;
             if (!leaf.Items[index].IsBucket || value.Length < BoltBucket.HeaderSize)
             {
-                throw _database.Damaged(_meta.Root, $"the value of \"{key}\" is no bucket");
+                throw _database.Damaged(_meta.Root, $"the value of \"{key}\" is not a bucket");
             }
 
             ulong rootId = System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(value);

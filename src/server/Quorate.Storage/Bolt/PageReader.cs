@@ -129,7 +129,7 @@ internal sealed class PageReader(IFile file, int pageSize, PageChecksums seals, 
 
         if (count < target.Length)
         {
-            throw Damaged(id, "the file ends before or inside of it: it was cut off");
+            throw Damaged(id, "the file ends before or inside of it: it was truncated");
         }
     }
 }

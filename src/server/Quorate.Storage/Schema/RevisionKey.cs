@@ -38,5 +38,5 @@ public static class RevisionKey
         key.Length is Length or TombstoneLength && key[8] == '_'
             ? (BinaryPrimitives.ReadInt64BigEndian(key), BinaryPrimitives.ReadInt64BigEndian(key[9..]),
             key.Length == TombstoneLength)
-            : throw new StorageException($"bucket key: {Convert.ToHexStringLower(key)} is no revision");
+            : throw new StorageException($"bucket key: {Convert.ToHexStringLower(key)} is not a revision");
 }

@@ -92,7 +92,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         string port = (endpoint.Address ?? endpoint.Url).Split(':')[^1];
         Machine callee = site.Etcd.Machines[int.Parse(port, CultureInfo.InvariantCulture) - Machine.FirstClientPort];
         (var result, int incarnation) = (new TaskCompletionSource<T>(), callee.Incarnation);
-        World.Scheduler.After(timeout, () => Complete(() => result.TrySetException(Unavailable("no answer"))));
+        World.Scheduler.After(timeout, () => Complete(() => result.TrySetException(Unavailable("no response"))));
         Carry(own, callee, Fault.LateRequests, () =>
         {
             site.Step(own, callee, request);

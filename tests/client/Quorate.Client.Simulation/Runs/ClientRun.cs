@@ -133,7 +133,7 @@ internal sealed class ClientRun : IRun
         await using var client = new EtcdClient(_scene.Network.Connect("caller"));
         Task calls = CallAsync();
         await AwaitAsync(() => calls.IsCompletedSuccessfully ? null
-            : new Finding("a member without a leader fails calls", calls.Exception?.Message ?? "no answer"));
+            : new Finding("a member without a leader fails calls", calls.Exception?.Message ?? "no response"));
 
         async Task CallAsync()
         {

@@ -50,7 +50,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         bool isCovered = IsCovered(moment) && timeline.Promises.All(promise => promise.Moment != moment);
         if (Try(new RestoreRequest { Time = DateTimeOffset.FromUnixTimeMilliseconds(shown) }, keepsRevision, reason =>
             (timeline.IsNearClockStep(shown) && Says(reason, "clock", "has all changes only until"))
-            || (!isCovered && Says(reason, "has nothing of", "has all changes only until", "can be restored from revision")))
+            || (!isCovered && Says(reason, "has no data for", "has all changes only until", "can be restored from revision")))
             is not { } restored)
         {
             return null;
@@ -71,9 +71,9 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     {
         var request = new RestoreRequest { Revision = moment.State.Revision, History = timeline.HistoryOf(moment) };
         Moment[] same = [.. timeline.Moments.Where(each => each.State.Revision == request.Revision)];
-        if (Try(request, keepsRevision, reason => Says(reason, "in several histories")
+        if (Try(request, keepsRevision, reason => Says(reason, "in several backup series")
             ? request.History is null && timeline.Last.Cluster > 1
-            : !IsCovered(moment) && Says(reason, "is not in the backup", "has no history")) is not { } restored)
+            : !IsCovered(moment) && Says(reason, "is not in the backup", "has no series")) is not { } restored)
         {
             return null;
         }
@@ -139,7 +139,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
             Restored second = restorer.Run(first.Result.Token);
             Assert.Equal((first.State.ToString(), first.Identity), (second.State.ToString(), second.Identity));
         }
-        catch (BackupException error) when (Says(error.Message, "no longer has", "has no history", "lacks the newest files"))
+        catch (BackupException error) when (Says(error.Message, "no longer has", "has no series", "lacks the newest files"))
         {
             log($"  refused: {error.Message}");
         }

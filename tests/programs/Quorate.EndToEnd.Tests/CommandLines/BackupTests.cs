@@ -112,15 +112,15 @@ public sealed class BackupTests : IDisposable
         await File.WriteAllTextAsync($"{other}/precious", "");
         foreach ((string line, string error) in ((string, string)[])
             [
-                ($"run {nowhere} --to {other}", "is no backup, and not empty"),
-                ($"run {nowhere} --to {other}/precious", "is no backup"),
+                ($"run {nowhere} --to {other}", "is not a backup, and is not empty"),
+                ($"run {nowhere} --to {other}/precious", "is a file, not a backup"),
                 ($"run {nowhere}", "required flag(s) \"to\" not set"),
                 ($"run {nowhere} --to {other}/new --keep 7", "--keep must be a time such as 7d or 36h"),
                 ($"run {nowhere} --to {other}/new --user root", "the user has no password"),
                 ($"run {nowhere} --to {other}/new --cacert /none.pem", "/none.pem"),
-                ($"list {other}", "is no backup"),
+                ($"list {other}", "is not a backup"),
                 ($"verify {other}/none", "no such directory"),
-                ($"restore {other} --data-dir {other}/data", "is no backup"),
+                ($"restore {other} --data-dir {other}/data", "is not a backup"),
                 ($"restore {other} --data-dir=", "--data-dir is empty"),
                 ($"restore {other} --data-dir {other}/data --point x --exact", "leave out --exact"),
                 ($"restore {other}", "required flag(s) \"data-dir\" not set"),

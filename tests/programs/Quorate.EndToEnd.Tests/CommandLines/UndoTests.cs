@@ -12,9 +12,9 @@ public sealed class UndoTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Theory]
-    [InlineData("", "the members know no times of revisions before")]
-    [InlineData("3.4", "no member tells the times", Traits = [Needs.Key, Needs.Interop])]
-    [InlineData("3.5", "no member tells the times", Traits = [Needs.Key, Needs.Interop])]
+    [InlineData("", "the members have no revision timestamps before")]
+    [InlineData("3.4", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
+    [InlineData("3.5", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
     public async Task A_user_with_access_to_only_one_key_prefix_can_revert_a_deletion_there_with_etcdutl_undo(
         string version, string aboutTimes)
     {

@@ -69,7 +69,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
             }
             catch (RpcException error)
             {
-                Assert.Fail($"seed {seed}, step {step}, {next.Request}: etcd does not answer: {error.Status}\n"
+                Assert.Fail($"seed {seed}, step {step}, {next.Request}: etcd does not respond: {error.Status}\n"
                     + their.Member.Program!.Ending);
             }
         }

@@ -29,7 +29,7 @@ public sealed class V2DataTests
         await member.KillAsync();
         Command check = await Command.RunAsync(Programs.Etcdutl, ["check", member.DataDirectory]);
         Assert.Equal(1, check.ExitCode);
-        Assert.Contains("it refuses keys of the API v2", check.Output, StringComparison.Ordinal);
+        Assert.Contains("it refuses keys of the v2 API", check.Output, StringComparison.Ordinal);
         Assert.Contains("Quorate refuses it", check.Output, StringComparison.Ordinal);
 
         member.Executable = Programs.Etcd;

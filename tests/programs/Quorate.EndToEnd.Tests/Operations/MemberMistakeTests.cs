@@ -128,7 +128,7 @@ public sealed class MemberMistakeTests
         Assert.All([adding, removing], refused =>
         {
             Assert.Contains("Error: etcdserver: unhealthy cluster\n", refused.Error, StringComparison.Ordinal);
-            Assert.Matches($"member m3 .* at {cluster.Members[2].Host.PeerUrl} does not answer", refused.Error);
+            Assert.Matches($"member m3 .* at {cluster.Members[2].Host.PeerUrl} does not respond", refused.Error);
         });
         await ctl.FollowAsync(adding.Error);
         await ctl.UntilAsync(_ => true, "member", "add", "m4", add);

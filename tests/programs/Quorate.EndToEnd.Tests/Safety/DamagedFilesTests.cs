@@ -77,7 +77,7 @@ public sealed class DamagedFilesTests
                 () => $"it does not heal: {member.Program!.Output}");
         }
 
-        Assert.Contains("it was cut off", member.Program!.Output);
+        Assert.Contains("it was truncated", member.Program!.Output);
         await cluster.HealthyAsync();
         await cluster.AssertEqualHashesAsync();
     }
@@ -129,7 +129,7 @@ public sealed class DamagedFilesTests
         // Request the database in the name of another, healthy member. The server sends the database to that member, not in the
         // HTTP response. That member declines the transfer, because it never asked for one.
         Assert.Equal((202, ""), await AskAsync(HttpMethod.Post, "/quorate/database/request", other));
-        await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("the member answered 404",
+        await Eventually.HoldsAsync(() => Task.FromResult(cluster.Members[0].Program!.Output.Contains("responded with 404",
             StringComparison.Ordinal)),
             () => cluster.Members[0].Program!.Output);
         await cluster.HealthyAsync();

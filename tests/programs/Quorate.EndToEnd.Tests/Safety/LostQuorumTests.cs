@@ -31,7 +31,7 @@ public sealed class LostQuorumTests
         Assert.Equal(1, running.ExitCode);
         Assert.Contains($"a member runs on {paths[0]}: stop it first", running.Error, StringComparison.Ordinal);
         Command alive = await RecoverAsync(paths[1], "--apply", "--data-dir", output);
-        Assert.Contains($"{members[0].Name} answers at {members[0].Host.PeerUrl}", alive.Error, StringComparison.Ordinal);
+        Assert.Contains($"{members[0].Name} responds at {members[0].Host.PeerUrl}", alive.Error, StringComparison.Ordinal);
         Assert.DoesNotContain("the quorum is lost", alive.Output, StringComparison.Ordinal);
         Assert.Equal(0, (await RecoverAsync(paths[1], "--apply", "--skip-peer-check", "--data-dir", output + "2")).ExitCode);
         await members[0].KillAsync();
@@ -48,7 +48,7 @@ public sealed class LostQuorumTests
         string log = paths[2] + ".wal";
         Directory.Move($"{paths[2]}/member/wal", log);
         Command unread = await RecoverAsync(paths[0], paths[1] + "typo", paths[2], "--apply", "--data-dir", output);
-        Assert.Matches("(?s)typo is no data directory.*use --wal-dir.*leave the directory out", unread.Error);
+        Assert.Matches("(?s)typo is not a member's data directory.*use --wal-dir.*leave the directory out", unread.Error);
         Command separate = await RecoverAsync(paths[0], paths[2], $"--wal-dir={paths[0]}/member/wal,{log}");
         Assert.Contains($"--data-dir {paths[2]} --wal-dir {log} ", separate.Output, StringComparison.Ordinal);
         Directory.CreateSymbolicLink(paths[0] + ".link", paths[0]);

@@ -23,7 +23,7 @@ public sealed class StrangerTests
 
         await ctl.RunAsync("member", "add", "m2", "--learner", $"--peer-urls={url}");
 
-        Assert.Equal($"what answers there with status {(int)status} is no member of an etcd cluster",
+        Assert.Equal($"the server responding with status {(int)status} is not a member of an etcd cluster",
             (await cluster.Members[0].LineAsync("prober detected unhealthy status"))["error"]);
         await ctl.RunAsync("put", "key", "value");
     }

@@ -9,7 +9,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 [Long]
 public sealed class TwoHistoriesTests
 {
-    private const string Refused = "refused a member with the same cluster ID but another history";
+    private const string Refused = "refused a member with the same cluster ID but a different lineage";
 
     /// <summary>
     /// A long timeout for "member add", which cannot be retried after a timeout because it may have taken effect.
@@ -57,7 +57,7 @@ public sealed class TwoHistoriesTests
         await Ctl.To(founder).UntilAsync(_ => true, "put", "key", "value");
 
         cluster.Members[1].Restart();
-        await cluster.Members[1].LineAsync("of another cluster");
+        await cluster.Members[1].LineAsync("to a different cluster");
 
         await founder.LineAsync(Refused);
         await Ctl.To(founder).RunAsync("put", "key", "value");
@@ -78,7 +78,7 @@ public sealed class TwoHistoriesTests
         survivor.Restart();
 
         await Task.WhenAll(cluster.Members.Select(member => member.LineAsync(Refused)));
-        Assert.StartsWith("history mismatch", (await survivor.LineAsync("of another cluster"))["error"],
+        Assert.StartsWith("history mismatch", (await survivor.LineAsync("to a different cluster"))["error"],
             StringComparison.Ordinal);
         Assert.DoesNotContain("ready to serve", survivor.Program!.Output, StringComparison.Ordinal);
 

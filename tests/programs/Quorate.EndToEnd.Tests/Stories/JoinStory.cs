@@ -36,14 +36,14 @@ public sealed partial class JoinStory : IAsyncDisposable
 
         var init = RunningProgram.Start(Programs.Etcdctl, commands[1]);
         _programs.Add(init);
-        await init.PrintedAsync($"{hosts[2].ClientUrl} has not answered that it is empty");
+        await init.PrintedAsync($"{hosts[2].ClientUrl} has not confirmed that it is empty");
         StartMember(2);
 
         Assert.True(await init.ExitAsync(seconds: 150) == 0, init.Output);
-        Assert.Contains("founded; its voters are m1, m2, m3", init.Output);
+        Assert.Contains("initialized; its voters are m1, m2, m3", init.Output);
         var ctl = new Ctl(Programs.Etcdctl, hosts[0].ClientUrl);
         await ctl.RunAsync("put", "key", "value");
-        Assert.Contains("exists already", await ctl.RunAsync("cluster", "init"));
+        Assert.Contains("already exists", await ctl.RunAsync("cluster", "init"));
         Assert.Contains("value", await ctl.RunAsync("get", "key"));
 
         var larger = RunningProgram.Start(Programs.Etcdctl, [.. commands[1], "--size=4", "--wait=0s"]);

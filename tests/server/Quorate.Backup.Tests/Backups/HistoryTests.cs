@@ -82,7 +82,8 @@ public sealed class HistoryTests
         await member.Client.PutAsync("b", "same");
         await member.StartBackupAsync();
 
-        Assert.Contains("revision 3 is in several histories", member.Refusal(new() { Revision = 3 }), StringComparison.Ordinal);
+        Assert.Contains("revision 3 is in several backup series", member.Refusal(new() { Revision = 3 }),
+            StringComparison.Ordinal);
         Assert.Equal("a=first b=same", member.KeysAt(new() { Revision = 3, History = "history-0001" }));
         Assert.Equal("a=second b=same", member.KeysAt(new() { Revision = 3, History = "history-0002" }));
     }

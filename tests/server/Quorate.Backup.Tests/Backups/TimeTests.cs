@@ -74,7 +74,7 @@ public sealed class TimeTests
         BackupHistory history = member.Catalog.Histories[0];
         long from = history.ReadInfo(history.Bases[0])!.Time, to = history.ReadEnd().Position.CompleteUntil;
         Assert.Equal(("", "a=1"), (member.KeysAt(At(from)), member.KeysAt(At(to))));
-        Assert.Contains("has nothing of", member.Refusal(At(from - 600_000)), StringComparison.Ordinal);
+        Assert.Contains("has no data for", member.Refusal(At(from - 600_000)), StringComparison.Ordinal);
         Assert.Contains("has all changes only until", member.Refusal(At(to + 1)), StringComparison.Ordinal);
 
         static RestoreRequest At(long time) => new() { Time = DateTimeOffset.FromUnixTimeMilliseconds(time) };

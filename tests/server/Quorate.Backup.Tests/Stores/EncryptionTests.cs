@@ -84,7 +84,7 @@ public sealed class EncryptionTests
 
     [Theory]
     [InlineData("right", "none", "memory is encrypted: name its key with --encryption-key-file")]
-    [InlineData("right", "other", "memory is encrypted with another key than the one in key")]
+    [InlineData("right", "other", "memory is encrypted with a different key than the one in key")]
     [InlineData("none", "right", "memory is not encrypted: leave out --encryption-key-file")]
     public void Listing_reading_or_locking_a_backup_store_fails_with_a_wrong_or_missing_encryption_key(
         string was, string now, string error)

@@ -60,7 +60,7 @@ public sealed class S3StoreTests : S3Fixture
 
             return answer();
         };
-        Assert.Contains("exists already", Assert.Throws<IOException>(() => store.Write("a", new byte[length])).Message);
+        Assert.Contains("already exists", Assert.Throws<IOException>(() => store.Write("a", new byte[length])).Message);
         Assert.Equal([7], store.Read("a"));
     }
 
@@ -167,7 +167,7 @@ public sealed class S3StoreTests : S3Fixture
         }
         else
         {
-            Assert.Contains("does not continue the same file", Assert.Throws<IOException>(() => store.Read("a")).Message);
+            Assert.Contains("cannot resume it", Assert.Throws<IOException>(() => store.Read("a")).Message);
         }
     }
 
@@ -199,7 +199,7 @@ public sealed class S3StoreTests : S3Fixture
         {
             Content = new ByteArrayContent([.. "<!doctype html>"u8]) { Headers = { ContentLength = 15 } },
         };
-        Assert.Contains("does not answer like S3", Assert.Throws<IOException>(() => store.List("")).Message);
+        Assert.Contains("does not respond like S3", Assert.Throws<IOException>(() => store.List("")).Message);
     }
 
     [Fact]

@@ -52,7 +52,7 @@ internal static class StoreContract
 
         Assert.Throws<FileNotFoundException>(() => store.Open(name));
         store.Write(name, content);
-        Assert.Contains("exists already", Assert.Throws<IOException>(() => store.Write(name, [1, .. content])).Message);
+        Assert.Contains("already exists", Assert.Throws<IOException>(() => store.Write(name, [1, .. content])).Message);
         Assert.True(store.Read(name).AsSpan().SequenceEqual(content));
         store.Delete(name);
     }

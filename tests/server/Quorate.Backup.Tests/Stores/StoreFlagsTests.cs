@@ -50,7 +50,7 @@ public sealed class StoreFlagsTests : IDisposable
     [InlineData("gs://bucket/etcd", "", "neither a folder nor s3://")]
     [InlineData("s3:/bucket/etcd", "", "neither a folder nor s3://")]
     [InlineData("bucket/etcd", "--s3-endpoint=http://127.0.0.1:1", "--s3-endpoint needs s3://")]
-    [InlineData("s3://bucket/etcd", "--s3-endpoint=127.0.0.1:1 --s3-region=r", "is no URL")]
+    [InlineData("s3://bucket/etcd", "--s3-endpoint=127.0.0.1:1 --s3-region=r", "is not a URL")]
     [InlineData("s3://bucket/etcd", "--s3-endpoint=http://127.0.0.1:1 --s3-cacert=ROOT/missing", "missing")]
     [InlineData("ROOT/backup", "--compression=zip", "must be gzip or none")]
     [InlineData("ROOT/backup", "--encryption-key-file=", "--encryption-key-file is empty")]

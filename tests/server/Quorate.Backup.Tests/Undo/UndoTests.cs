@@ -244,7 +244,7 @@ public sealed class UndoTests
             ("undo /p/ --revision=5 --ended-leases=keep", "must be skip, permanent or"),
             ("undo /p/ --revision=5 --history=history-0001", "--history needs --from"),
             ("undo /p/ --time=2999-01-01T00:00Z", "is in the future"),
-            ("undo /p/ --time=2001-01-01T00:00Z", "the members know no times of revisions before"),
+            ("undo /p/ --time=2001-01-01T00:00Z", "the members have no revision timestamps before"),
         ])
         {
             Assert.Contains(expected, (await etcd.RunAsync([.. command.Split(' '), "--yes"])).Error);

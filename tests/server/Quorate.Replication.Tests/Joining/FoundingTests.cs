@@ -75,7 +75,7 @@ public sealed class FoundingTests
         StartAll();
         _cluster[2].IsConnected = false;
 
-        AssertRefused(_joining.Found(_cluster[0]), $"{_cluster[2].ClientUrl} has not answered that it is empty");
+        AssertRefused(_joining.Found(_cluster[0]), $"{_cluster[2].ClientUrl} has not confirmed that it is empty");
     }
 
     [Fact]

@@ -154,7 +154,7 @@ public sealed class JoinTests
 
     /// <summary>The clone tries to join with the name and the peer URL of the original member.</summary>
     [Theory]
-    [InlineData(true, "another running member answers")]
+    [InlineData(true, "another running member responds")]
     [InlineData(false, "no call for member c")]
     public void A_joining_member_on_another_host_does_not_replace_a_running_member_with_the_same_name_and_peer_URL(
         bool originalAnswers, string reason)

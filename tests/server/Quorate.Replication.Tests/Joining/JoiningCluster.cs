@@ -52,7 +52,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     public Task<int> Found(VirtualMember machine, int size = 0) =>
         _joiners[machine].FoundAsync(_joiners[machine].Describe().Run, size);
 
-    private static EtcdException Unreachable() => new(StatusCode.Unavailable, "no answer");
+    private static EtcdException Unreachable() => new(StatusCode.Unavailable, "no response");
 
     private sealed class Network(JoiningCluster all, VirtualMember own, IReadOnlyList<string> ownUrls) : IJoinNetwork
     {

@@ -174,7 +174,7 @@ public sealed class PreflightTests
         AddLearner("http://absent:2380");
         _cluster[2].Wipe();
 
-        AssertWaits(_cluster[2], "no room for another learner");
+        AssertWaits(_cluster[2], "reached its learner limit");
     }
 
     [Fact]

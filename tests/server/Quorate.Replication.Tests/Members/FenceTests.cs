@@ -67,7 +67,7 @@ public sealed class FenceTests
         }
 
         BootstrapException refusal = Assert.Throws<BootstrapException>(() => machine.Start());
-        Assert.Contains("founded a second cluster", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("bootstrapped a second cluster", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("the remedy", refusal.Advice);
     }
 

@@ -46,7 +46,7 @@ public sealed class MistakenChangeTests
     }
 
     [Theory]
-    [InlineData("is down", "does not answer")]
+    [InlineData("is down", "does not respond")]
     [InlineData("has a disk that hangs", "does not keep up")]
     public void A_nearly_caught_up_learner_is_not_promoted_if_it_is_down_or_stalled(string state, string advice)
     {

@@ -221,10 +221,10 @@ public sealed class FlagTests : IDisposable
     [InlineData("heartbeat-interval: -1", "line 2: heartbeat-interval must be a whole number of milliseconds, such as")]
     [InlineData("quota-backend-bytes: 8,5G", "line 2: quota-backend-bytes must be a whole number of bytes, or a size")]
     [InlineData("pre-vote: maybe", "line 2: pre-vote must be true or false, not \"maybe\"")]
-    [InlineData("peer-transport-security: foo", "line 2: peer-transport-security must have settings of its own")]
+    [InlineData("peer-transport-security: foo", "line 2: peer-transport-security must contain nested settings")]
     [InlineData("name: {a: b}", "line 2: name must be one value, not a section with keys")]
     [InlineData("name: [a]", "line 2: name must be one value, not a list")]
-    [InlineData("a: b: c", "line 2: this is no YAML: ")]
+    [InlineData("a: b: c", "line 2: invalid YAML: ")]
     [InlineData("initial-cluster-state: foo", "line 2: unexpected clusterState \"foo\"")]
     [InlineData("feature-gates: Foo=true", "line 2: unrecognized feature gate: Foo")]
     public void An_invalid_value_in_a_config_file_is_rejected_with_its_line_number(string line, string expected)

@@ -84,7 +84,7 @@ public sealed partial class SimulatedRun
                 members.ToList().ForEach(machine => _cluster.Network.Cut(leader.Number, machine.Number));
                 break;
             case 3:
-                how = "has a disk that does not answer";
+                how = "has a disk that does not respond";
                 leader.Hold("log-writer", TimeSpan.FromMinutes(5));
                 break;
             case 4:

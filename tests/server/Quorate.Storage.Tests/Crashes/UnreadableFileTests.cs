@@ -93,7 +93,7 @@ public sealed partial class UnreadableFileTests
                 Assert.Throws<BoltException>(database.CheckLength).Message);
             Assert.NotNull(reported);
             database.Recheck();
-            Assert.Contains("it was cut off", Assert.Throws<BoltException>(() => Count(database)).Message);
+            Assert.Contains("it was truncated", Assert.Throws<BoltException>(() => Count(database)).Message);
         }
 
         Assert.Contains("cut", Assert.Throws<BoltException>(() =>

@@ -91,7 +91,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         RangeResponse range => range.Header,
         TxnResponse txn => txn.Header,
         DeleteRangeResponse deleted => deleted.Header,
-        _ => throw new ArgumentException("an answer of another kind", nameof(response)),
+        _ => throw new ArgumentException("unexpected response type", nameof(response)),
     });
 
     /// <summary>Checks what applies to every call (spec 02 §12).</summary>

@@ -60,8 +60,8 @@ internal sealed class ConfigFile
             // The parser reports a position after the line that it could not read.
             int tab = Array.FindIndex(text.Split('\n'), line => line.TrimStart(' ').StartsWith('\t') && line.Trim().Length > 0);
             throw tab >= 0
-                ? ErrorAt(tab + 1, "the line begins with a tab, where YAML must have blanks")
-                : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"this is no YAML: {error.Message}");
+                ? ErrorAt(tab + 1, "the line begins with a tab, but YAML requires spaces")
+                : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"invalid YAML: {error.Message}");
         }
 
         // Ignoring a cluster secret that is empty, misspelt or misplaced would start an open member.
@@ -103,7 +103,7 @@ internal sealed class ConfigFile
                 }
                 else if (value is not YamlValue.Scalar { IsNull: true })
                 {
-                    throw ErrorAt(line, $"{key} must have settings of its own, each in a further line behind more blanks");
+                    throw ErrorAt(line, $"{key} must contain nested settings, each on its own indented line");
                 }
             }
             else if (OldFlag.Find(key) is { } old && old.Accepts((value as YamlValue.Scalar)?.Text ?? ""))
@@ -156,7 +156,7 @@ internal sealed class ConfigFile
     {
         if (_lines.TryGetValue(key, out int before) && before != line)
         {
-            _result.Warn("a key stands in the configuration file twice; the last one counts",
+            _result.Warn("a key appears twice in the configuration file; the last value is used",
                 ("path", _path), ("line", line), ("key", key), ("first-line", before));
         }
 
@@ -225,7 +225,7 @@ internal sealed class ConfigFile
         {
             return list.Items.All(item => item is YamlValue.Scalar)
                 ? string.Join(',', list.Items.Cast<YamlValue.Scalar>().Select(item => item.Text))
-                : throw ErrorAt(line, $"{key} must be a list of texts");
+                : throw ErrorAt(line, $"{key} must be a list of strings");
         }
 
         if (value is not YamlValue.Scalar scalar)

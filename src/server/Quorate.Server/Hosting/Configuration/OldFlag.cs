@@ -9,7 +9,7 @@ namespace Quorate.Server.Hosting.Configuration;
 internal sealed record OldFlag
 {
     private const string Experimental = "experimental-";
-    private const string NoV2 = "there is no API v2 any more";
+    private const string NoV2 = "the v2 API has been removed";
 
     /// <summary>Maps flags that were replaced to their feature gates.</summary>
     private static readonly Dictionary<string, string> s_gates = new()

@@ -33,7 +33,7 @@ internal sealed class ClusteringFlags(FlagReader flags)
         "Use Raft's pre-vote phase, which keeps a member that rejoins the cluster from forcing a new election.");
 
     public Flag<string> AutoCompactionRetention { get; } = flags.Text("auto-compaction-retention", "0",
-        "How much history automatic compaction keeps: a duration or a number of hours in 'periodic' mode, a number of "
+        "How much revision history automatic compaction keeps: a duration or a number of hours in 'periodic' mode, a number of "
         + "revisions in 'revision' mode. 0 disables automatic compaction.");
 
     public Flag<string> AutoCompactionMode { get; } = flags.Text("auto-compaction-mode", "periodic",

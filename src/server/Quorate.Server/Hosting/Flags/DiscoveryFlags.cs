@@ -27,7 +27,7 @@ internal sealed class DiscoveryFlags(FlagReader flags)
         key: ClientSection + "keepalive-time");
 
     public Flag<TimeSpan> KeepAliveTimeout { get; } = flags.Duration("discovery-keepalive-timeout", "6s",
-        "Time to wait for the discovery service to answer a keepalive ping.",
+        "Time to wait for the discovery service to respond to a keepalive ping.",
         key: ClientSection + "keepalive-timeout");
 
     public Flag<bool> InsecureTransport { get; } = flags.Boolean("discovery-insecure-transport", "true",

@@ -88,7 +88,7 @@ internal sealed class MemberFlags(FlagReader flags)
         "Time after which the server pings an idle client connection to check that it is alive; 0 disables these pings.");
 
     public Flag<TimeSpan> GrpcKeepAliveTimeout { get; } = flags.Duration("grpc-keepalive-timeout", "20s",
-        "Close a client's connection if the client does not answer a keepalive ping within this time; 0 disables keepalive "
+        "Close a client's connection if the client does not respond to a keepalive ping within this time; 0 disables keepalive "
         + "pings.");
 
     public Flag<bool> SocketReusePort { get; } = flags.Boolean("socket-reuse-port", "false",

@@ -125,7 +125,7 @@ internal sealed class JoinNetwork : IJoinNetwork
         return response.Header is { ClusterId: not 0 } header
             ? new MemberListing(endpoint, header.ClusterId, header.MemberId, [.. response.Members.Select(member =>
                 new ClusterMember(member.ID, [.. member.PeerURLs], member.Name, [.. member.ClientURLs], member.IsLearner))])
-            : throw new EtcdException(StatusCode.Unavailable, "the answer has no cluster id; is it from a proxy?");
+            : throw new EtcdException(StatusCode.Unavailable, "the response has no cluster id; is it from a proxy?");
     }
 
     public Task AddLearnerAsync(JoinEndpoint endpoint, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
@@ -177,7 +177,9 @@ internal sealed class JoinNetwork : IJoinNetwork
             or FormatException or ArgumentException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            throw limit.IsCancellationRequested ? new EtcdException(StatusCode.DeadlineExceeded, "no answer") : Translate(error);
+            throw limit.IsCancellationRequested
+                ? new EtcdException(StatusCode.DeadlineExceeded, "no response")
+                : Translate(error);
         }
     }
 

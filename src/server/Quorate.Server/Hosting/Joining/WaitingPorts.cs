@@ -90,7 +90,7 @@ internal sealed class WaitingPorts(BoundSockets sockets, TlsFiles tls, EtcdLog l
         // Browsers send this header with every POST, also from a page whose name leads to this host.
         if (request.Headers.Origin.Count > 0)
         {
-            return (StatusCodes.Status403Forbidden, "pages in a browser cannot found a cluster");
+            return (StatusCodes.Status403Forbidden, "pages in a browser cannot initialize a cluster");
         }
 
         if (request.Method == HttpMethods.Get)
