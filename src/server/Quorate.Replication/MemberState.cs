@@ -15,6 +15,7 @@ internal sealed class MemberState
     private ulong _lastingBacklog;
     private long _leaderSince;
     private long _batchRoom = long.MaxValue;
+    private long _delayMs;
     private bool _leads;
     private bool _canReadLocally;
 
@@ -37,6 +38,9 @@ internal sealed class MemberState
 
     /// <summary>Timestamp at which this member learned of the current leader.</summary>
     public long LeaderSince { get => Volatile.Read(ref _leaderSince); set => Volatile.Write(ref _leaderSince, value); }
+
+    /// <summary>How late timers on the thread pool have recently fired. The checks of the peers write it.</summary>
+    public long SchedulingDelayMs { get => Volatile.Read(ref _delayMs); set => Volatile.Write(ref _delayMs, value); }
 
     public bool Leads { get => Volatile.Read(ref _leads); set => Volatile.Write(ref _leads, value); }
 

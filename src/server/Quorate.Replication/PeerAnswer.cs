@@ -6,6 +6,8 @@ namespace Quorate.Replication;
 /// <param name="IsOurs">Whether the response has the cluster id and the history of the one that asked.</param>
 internal sealed record PeerAnswer(ClusterMember Member, RemoteCluster? Cluster, bool IsOurs)
 {
+    public TimeSpan RoundTrip { get; init; }
+
     public bool IsSound => IsOurs && !Cluster!.HasDiverged;
 
     public bool RunsGo => Cluster is { RunsGo: true };

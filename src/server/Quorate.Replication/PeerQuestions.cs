@@ -26,8 +26,12 @@ internal static class PeerQuestions
 
     public static async Task<PeerAnswer> AskAsync(this MemberContext local, ClusterMember peer, CancellationToken cancellation)
     {
+        long start = local.Options.Time.GetTimestamp();
         RemoteCluster? answer = await local.Transport.AskAsync(peer.PeerUrls, cancellation).ConfigureAwait(false);
-        return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.History) == true);
+        return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.History) == true)
+        {
+            RoundTrip = local.Options.Time.GetElapsedTime(start),
+        };
     }
 
     /// <summary>Returns the bytes that the disks of a quorum can take; the maximum if a quorum of others is not low.</summary>

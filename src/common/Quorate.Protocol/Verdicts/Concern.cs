@@ -12,7 +12,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
         or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint or ConcernKind.CertificateExpiring
-        or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected);
+        or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected or ConcernKind.SlowDisk
+        or ConcernKind.SlowLink);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -53,6 +54,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.SecretRotation => "secret_rotation",
         ConcernKind.SecretMismatch => "secret_mismatch",
         ConcernKind.Unprotected => "unprotected",
+        ConcernKind.SlowDisk => "slow_disk",
+        ConcernKind.SlowLink => "slow_link",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -21,9 +21,11 @@ internal static class ConcernFinder
         }
 
         found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct()
+            .Where(each => each.Kind != ConcernKind.SlowLink)
             .Where(each => each.Kind != ConcernKind.PeerUnreachable
                 || cluster.Members.Any(member => member.Id == each.MemberId && member.IsUp))
             .OrderBy(each => each.IsFault ? 0 : 1));
+        found.AddRange(SlowLinks(cluster));
         found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
             member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact old revisions")));
         if (cluster.Members.Any(member => member.NeedsCompaction))
@@ -64,6 +66,15 @@ internal static class ConcernFinder
         }
 
         return found;
+    }
+
+    /// <summary>Both ends report a link. It is shown once, as a concern about the end that has more slow links.</summary>
+    private static IEnumerable<Concern> SlowLinks(ClusterVerdict cluster)
+    {
+        (ulong From, ulong To, Concern Concern)[] links = [.. cluster.Members.SelectMany(member => member.Findings
+            .Where(each => each.Kind == ConcernKind.SlowLink).Select(each => (member.Id, each.MemberId, each)))];
+        return links.OrderByDescending(link => links.Count(other => other.From == link.To || other.To == link.To))
+            .DistinctBy(link => (Math.Min(link.From, link.To), Math.Max(link.From, link.To))).Select(link => link.Concern);
     }
 
     private static Concern WithoutLeader(ClusterVerdict cluster)

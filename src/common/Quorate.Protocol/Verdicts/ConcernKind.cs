@@ -77,4 +77,10 @@ public enum ConcernKind
 
     /// <summary>A cluster with a secret still accepts plain HTTP, or has authentication disabled.</summary>
     Unprotected,
+
+    /// <summary>Syncs of a member's write-ahead log keep taking more than 100 ms, or one of them hangs.</summary>
+    SlowDisk,
+
+    /// <summary>Round trips between two members keep taking more than 200 ms and more than two heartbeat intervals.</summary>
+    SlowLink,
 }

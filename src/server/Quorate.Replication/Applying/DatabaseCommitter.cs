@@ -72,6 +72,8 @@ internal sealed class DatabaseCommitter : Worker
     /// <summary>Whether no commit is requested or running.</summary>
     public bool IsIdle => Volatile.Read(ref _request) is null;
 
+    public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
+
     /// <summary>
     /// Commits the frozen batch, then runs the actions before the next commit, so that they see exactly this state. Call it only
     /// while <see cref="IsIdle"/> is true.

@@ -195,6 +195,7 @@ internal sealed class MemberLoop : Worker
         _proposals.Queue.Tick(_node.LogEntries.Applied, _node.LogEntries.LastIndex);
         MeasureBacklog();
         _retention.Tick(_lastTick);
+        _writer.DiskCheck?.Tick();
         _writer.WakeIfWaiting();
         _owner.HandleTick(_node);
     }

@@ -36,6 +36,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     public required MemberMetrics Metrics { get; init; }
 
+    public SlowDiskCheck? DiskCheck { get; init; }
+
     /// <summary>
     /// Queues an append. If it only raises the commit index, no message waits for it, and it is written with the next one or at
     /// the next tick.
@@ -127,6 +129,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             Sync();
         }
 
+        DiskCheck?.End(mustSync);
         if (_saved > 0)
         {
             // Only now is the commit index durable that the snapshot needs: older log files may go.
@@ -144,7 +147,13 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     private void Write(HardState? state, IReadOnlyList<Entry> entries)
     {
-        long start = time.GetTimestamp();
+        long start = time.GetTimestamp(), bytes = 0;
+        for (int index = 0; index < entries.Count; index++)
+        {
+            bytes += entries[index].Data.Length;
+        }
+
+        DiskCheck?.Writing(bytes, start);
         log.Append(IsPlanted(Bug.VoteIsNotWritten) && state is { } voted ? voted with { Vote = 0 } : state, entries);
         Metrics.WalWrite.Observe(time.GetElapsedTime(start));
     }
@@ -188,6 +197,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     private void Save(SnapshotMetadata snapshot)
     {
+        DiskCheck?.Writing(0, time.GetTimestamp());
         log.SaveSnapshot(new WalSnapshot(snapshot.Index, snapshot.Term, snapshot.ConfState));
         _saved = Math.Max(_saved, snapshot.Index);
         _newestSnapshot = Math.Max(_newestSnapshot, snapshot.Index);

@@ -35,6 +35,7 @@ internal static class LocalVerdict
         History = local.History?.Run ?? 0,
         IsDiskLow = local.Disk.IsNearlyFull,
         NeedsCompaction = NeedsCompaction(local, stores),
+        SchedulingDelayMs = local.State.SchedulingDelayMs,
         Secret = local.Findings.Secret,
         Findings = { local.Findings.All.Select(each => each.ToFinding()) },
         Contacts =

@@ -83,12 +83,13 @@ internal static class MemberFactory
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
         var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log, local.Id);
         RaftNode node = CreateNode(local, start);
+        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
             Inbox = local.Inbox,
             Metrics = options.Metrics,
+            DiskCheck = new SlowDiskCheck(local, () => committer.IsDefragmenting),
         };
-        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var applier = new Applier(local, stores, committer, start);
 
         var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };

@@ -6,14 +6,17 @@ namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Reports peers that this member cannot call, and settings in which the members differ. Both go unnoticed until the leader
-/// changes: followers do not need each other, and only the leader compacts.
+/// changes: followers do not need each other, and only the leader compacts. The same calls fetch the peers'
+/// reports and measure the links.
 /// </summary>
 internal sealed class PeerChecks(MemberContext local)
 {
-    private const int TicksPerRound = 10;
+    private const int TicksPerRound = 2;
     private const int FailuresToReport = 4;
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
+
+    private readonly SlowLinkCheck _links = new(local);
 
     /// <summary>The peers whose last calls have failed, and how often since they last connected or disconnected.</summary>
     private Dictionary<ulong, Silence> _silent = [];
@@ -25,15 +28,19 @@ internal sealed class PeerChecks(MemberContext local)
             ClusterView? checkedView = null;
             for (long tick = 0; ; tick++)
             {
+                long start = local.Options.Time.GetTimestamp();
                 await local.Options.Time.PauseAsync(s_tick, local.Ending).ConfigureAwait(false);
+                _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - s_tick);
                 if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
-                    || !ReferenceEquals(checkedView, local.Cluster) || !local.Cluster.Members.Keys.All(local.IsConnected)))
+                    || _links.HasSuspect || !ReferenceEquals(checkedView, local.Cluster)
+                    || !local.Cluster.Members.Keys.All(local.IsConnected)))
                 {
                     checkedView = local.Cluster;
                     PeerAnswer[] answers = await local.AskOthersAsync(checkedView.Sorted.Where(each => each.HasPublished),
                         local.Ending).ConfigureAwait(false);
                     ReportSilent(answers);
                     ReportSettings(answers);
+                    _links.Report(answers);
                     local.PeerReports.Update(local, answers);
                 }
             }

@@ -25,6 +25,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>Queries for the cluster with a shorter timeout get no response.</summary>
     public TimeSpan QueryTime { get; set; }
 
+    /// <summary>The time that this machine's link adds to a query for the cluster, from it or to it.</summary>
+    public TimeSpan LinkDelay { get; set; }
+
     public Member? Member { get; private set; }
 
     public Member Running => Member ?? throw new InvalidOperationException($"{name} does not run");
@@ -191,9 +194,16 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public bool Knows(ulong id) => _peers.ContainsKey(id);
 
-    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
-        CancellationToken cancellation) =>
-        Task.FromResult(cluster.Machines.FirstOrDefault(machine => machine.Member is not null && machine.IsConnected
+    public async Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
+        CancellationToken cancellation)
+    {
+        TimeSpan delay = LinkDelay + (cluster.Machines.Find(each => peerUrls.Contains(each.PeerUrl))?.LinkDelay ?? default);
+        await cluster.Time.PauseAsync(delay, cancellation).ConfigureAwait(false);
+        return DescribeCluster(peerUrls, timeout);
+    }
+
+    private RemoteCluster? DescribeCluster(IReadOnlyList<string> peerUrls, TimeSpan timeout) =>
+        cluster.Machines.FirstOrDefault(machine => machine.Member is not null && machine.IsConnected
             && !machine.IgnoresQuestions && machine.QueryTime <= timeout && peerUrls.Contains(machine.PeerUrl))
             is { } found
             ? new RemoteCluster(found.Running.ClusterId,
@@ -210,7 +220,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                     ? null
                     : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
             }
-            : null);
+            : null;
 
     async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
     {
