@@ -60,6 +60,9 @@ public sealed class FlagSet
 
     public void Set(string name, string value) => _values[name] = value;
 
+    /// <summary>Returns the value of a flag, and unsets it; null if it was not set.</summary>
+    internal string? Take(string name) => _values.Remove(name, out string? value) ? value : null;
+
     public string Text(string name) => _values.GetValueOrDefault(name, _flags[name].Default);
 
     public bool Boolean(string name) => GoValues.TryBoolean(Text(name), out bool value) && value;

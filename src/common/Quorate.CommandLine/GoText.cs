@@ -63,6 +63,19 @@ public static class GoText
 
     public static string Quote(string text) => Quote(Encoding.UTF8.GetBytes(text));
 
+    /// <summary>Returns a key or a name for a column: as it is if it is one printable word, and quoted otherwise.</summary>
+    /// <param name="maxBytes">The rest of a longer one is replaced by three dots.</param>
+    internal static string Plain(ReadOnlySpan<byte> bytes, int maxBytes = 200)
+    {
+        string quoted = Quote(bytes[..Math.Min(bytes.Length, maxBytes)]);
+        if (bytes.Length > maxBytes)
+        {
+            return quoted + "...";
+        }
+
+        return bytes.IsEmpty || quoted.AsSpan().ContainsAny('\\', ' ') ? quoted : quoted[1..^1];
+    }
+
     /// <summary>
     /// Converts bytes to a string. Bytes that are not valid UTF-8 become lone surrogates, so that <see cref="ToBytes"/> can
     /// restore them.

@@ -37,6 +37,15 @@ public sealed class Table(params string[] columns)
         return text.Append(rule).ToString();
     }
 
+    /// <summary>Formats the table without borders, with one line for each row and left-aligned cells.</summary>
+    internal string ToColumns()
+    {
+        string[][] rows = [[.. columns.Select(Header)], .. _rows];
+        int[] widths = [.. columns.Select((_, at) => rows.Max(row => row[at].Length))];
+        return string.Concat(rows.Select(row =>
+            string.Join("  ", row.Select((cell, at) => cell.PadRight(widths[at]))).TrimEnd() + "\n"));
+    }
+
     private static void Line(StringBuilder text, int[] widths, string[] cells, Func<string, int, string> pad)
     {
         text.Append('|');

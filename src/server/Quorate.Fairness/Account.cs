@@ -22,7 +22,8 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
     /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>
-    public Charges StartCharges(Action<int>? countWaiting = null) => new(this, countWaiting);
+    public Charges StartCharges(Action<int>? countWaiting = null, Caller? caller = null) =>
+        new(this, countWaiting) { Caller = caller ?? Caller.None };
 
     /// <summary>Begins to count calls or watchers, which cannot be evicted. The first 64 KiB always fit.</summary>
     public Tally CountCalls() => new(Reserve(evict: null), step: 32 * 1024);

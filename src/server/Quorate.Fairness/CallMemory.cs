@@ -27,6 +27,8 @@ internal class CallMemory(Charges charges)
     /// <summary>The account of the caller.</summary>
     public Account Account => charges.Account;
 
+    public Caller Caller => charges.Caller;
+
     /// <summary>The latest admission; null if the call has needed none.</summary>
     public Task? Admission { get; private set; }
 

@@ -8,6 +8,8 @@ internal sealed class Charges(Account account, Action<int>? countWaiting)
 
     public Account Account => account;
 
+    public Caller Caller { get; init; } = Caller.None;
+
     public Tally Bytes { get; } = account.CountCalls();
 
     /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>

@@ -77,6 +77,11 @@ public interface IMember
     /// <summary>What this member contributes to the verdicts of clients and peers. Each call returns a new message.</summary>
     internal Protocol.Verdicts.ContactListResponse Report => new();
 
+    /// <summary>Reports each expired lease that this member has revoked as the leader. The observer must not block.</summary>
+    internal void ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer)
+    {
+    }
+
     /// <summary>The storage quota in force, in bytes; 0 if there is none.</summary>
     long Quota { get; }
 

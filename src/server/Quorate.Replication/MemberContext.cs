@@ -38,6 +38,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public Findings Findings { get; } = new(log);
 
+    /// <inheritdoc cref="IMember.ObserveExpiries"/>
+    public Action<LeaseRevokeRequest, LeaseRevokeResponse>? LeaseExpired { get; set; }
+
     public PeerReports PeerReports { get; } = new();
 
     public MemberQueues Queues { get; } = new(options.HasThreads);

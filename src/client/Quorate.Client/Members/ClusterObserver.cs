@@ -25,16 +25,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     /// <exception cref="EtcdException">No voter answers, or the user may not ask.</exception>
     public async Task<ClusterLook> LookAsync(CancellationToken cancellation)
     {
-        _list ??= await client.CallAsync(new MemberListRequest(), static (calls, options, request) =>
-            new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, Calls.Timeout, cancellation)
-            .ConfigureAwait(false);
-        if (_list.Header is null)
-        {
-            _list = null;
-            throw new EtcdException(StatusCode.FailedPrecondition,
-                "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");
-        }
-
+        _list ??= await ListMembersAsync(client, cancellation).ConfigureAwait(false);
         string?[] urls = UrlsToAsk();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
 
@@ -68,6 +59,16 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         {
             Statuses = answers.ToDictionary(each => each.Id, each => each.Status),
         };
+    }
+
+    /// <summary>Returns the members as one of the client's endpoints knows them. It needs no quorum.</summary>
+    public static async Task<MemberListResponse> ListMembersAsync(ClusterConnection client, CancellationToken cancellation)
+    {
+        MemberListResponse list = await client.CallAsync(new MemberListRequest(), static (calls, options, request) =>
+            new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, DirectCalls.TimeoutOf(client),
+            cancellation).ConfigureAwait(false);
+        return list.Header is not null ? list : throw new EtcdException(StatusCode.FailedPrecondition,
+            "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");
     }
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();

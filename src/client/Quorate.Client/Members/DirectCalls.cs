@@ -14,7 +14,10 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
     private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
 
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
-    public TimeSpan Timeout { get; } = client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
+    public TimeSpan Timeout { get; } = TimeoutOf(client);
+
+    /// <inheritdoc cref="Timeout"/>
+    public static TimeSpan TimeoutOf(ClusterConnection client) => client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
 
     /// <summary>Makes a call once. It is not repeated after it may have arrived.</summary>
     /// <param name="url">Null for any of the client's own endpoints.</param>

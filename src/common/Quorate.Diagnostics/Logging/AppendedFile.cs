@@ -9,6 +9,8 @@ namespace Quorate.Diagnostics.Logging;
 /// </summary>
 internal sealed unsafe partial class AppendedFile : IDisposable
 {
+    public const UnixFileMode DefaultMode = (UnixFileMode)0b110_110_110;
+
     private const int WriteOnly = 1;
     private const int Interrupted = 4;
     private const int NotFound = 2;
@@ -17,12 +19,13 @@ internal sealed unsafe partial class AppendedFile : IDisposable
 
     private readonly SafeFileHandle _file;
     private readonly string _path;
+    private bool _isPipe;
 
     /// <summary>Opens a file, and creates it if necessary.</summary>
     /// <param name="mode">The permissions of a new file, before the umask is applied.</param>
     /// <exception cref="IOException">The file cannot be created or opened.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written, or is a directory.</exception>
-    public AppendedFile(string path, UnixFileMode mode = (UnixFileMode)0b110_110_110)
+    public AppendedFile(string path, UnixFileMode mode = DefaultMode)
     {
         _path = path;
         if (OperatingSystem.IsWindows())
@@ -49,13 +52,42 @@ internal sealed unsafe partial class AppendedFile : IDisposable
             {
                 NotFound => new FileNotFoundException(text),
                 NotAllowed or IsDirectory => new UnauthorizedAccessException(text),
-                _ => new IOException(text),
+                _ => new IOException(text, error),
             };
         }
     }
 
-    /// <summary>The current size of the file in bytes.</summary>
-    public long Length => RandomAccess.GetLength(_file);
+    /// <summary>The current size of the file in bytes; 0 for a pipe or a device.</summary>
+    public long Length
+    {
+        get
+        {
+            try
+            {
+                return _isPipe ? 0 : RandomAccess.GetLength(_file);
+            }
+            catch (NotSupportedException)
+            {
+                _isPipe = true;
+                return 0;
+            }
+        }
+    }
+
+    /// <summary>Like <see cref="Write"/>, but leaves no part of the data in a file whose disk fills up.</summary>
+    public void WriteWhole(ReadOnlySpan<byte> data)
+    {
+        long before = Length;
+        try
+        {
+            Write(data);
+        }
+        catch (IOException) when (Length > before)
+        {
+            RandomAccess.SetLength(_file, before);
+            throw;
+        }
+    }
 
     /// <exception cref="IOException">The disk is full or has failed.</exception>
     public void Write(ReadOnlySpan<byte> data)

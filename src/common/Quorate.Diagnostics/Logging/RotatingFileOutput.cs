@@ -20,31 +20,44 @@ internal sealed class RotatingFileOutput : ILogOutput
     private readonly TimeProvider _time;
     private AppendedFile _file;
 
-    public RotatingFileOutput(string path, LogRotation rotation, TimeProvider time)
+    public RotatingFileOutput(string path, LogRotation rotation, TimeProvider time, UnixFileMode mode = AppendedFile.DefaultMode)
     {
         _path = Path.GetFullPath(path);
         _rotation = rotation;
         _time = time;
         _extension = Path.GetExtension(_path);
         _stem = Path.GetFileNameWithoutExtension(_path) + "-";
-        _file = new AppendedFile(_path);
+        _file = new AppendedFile(_path, mode);
     }
 
     public void Write(LogLevel level, byte[] line)
     {
         try
         {
-            if (_file.Length > 0 && _file.Length + line.Length > _rotation.MaxBytes)
-            {
-                Rotate();
-            }
-
-            _file.Write(line);
+            Append(line);
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
             // There is no other place to report it.
         }
+    }
+
+    /// <summary>Like <see cref="Write"/>, but throws the errors of the file.</summary>
+    public void Append(ReadOnlySpan<byte> lines)
+    {
+        try
+        {
+            if (_file.Length is > 0 and long length && length + lines.Length > _rotation.MaxBytes)
+            {
+                Rotate();
+            }
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // A file that cannot be renamed, such as one that is mounted into a container, keeps growing.
+        }
+
+        _file.WriteWhole(lines);
     }
 
     public void Dispose() => _file.Dispose();

@@ -54,6 +54,8 @@ internal static class GatewayRoutes
         ["/v3electionpb.Election/Leader"] = ["/v3/election/leader"],
         ["/v3electionpb.Election/Observe"] = ["/v3/election/observe"],
         ["/v3electionpb.Election/Resign"] = ["/v3/election/resign"],
+        ["/quoratepb.Calls/CallList"] = ["/v3/calls/list"],
+        ["/quoratepb.Calls/CallLoad"] = ["/v3/calls/load"],
         ["/quoratepb.Limits/LimitSet"] = ["/v3/limit/set"],
         ["/quoratepb.Limits/LimitDelete"] = ["/v3/limit/delete"],
         ["/quoratepb.Limits/LimitList"] = ["/v3/limit/list"],

@@ -338,7 +338,7 @@ internal static class KeyCommands
         }
     }
 
-    private static void SetRange(IReadOnlyList<string> arguments, bool prefix, bool fromKey, out ByteString key,
+    public static void SetRange(IReadOnlyList<string> arguments, bool prefix, bool fromKey, out ByteString key,
         out ByteString end)
     {
         key = ByteString.CopyFrom(GoText.ToBytes(arguments[0]));

@@ -31,7 +31,7 @@ internal static class MemberStatusCommand
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
         Printer printer = context.Printer;
-        printer.Print(null, () => PrintColumns(printer, verdict), json => WriteJson(json, verdict, context.IsHex),
+        printer.Print(null, () => printer.Write(TableOf(verdict).ToColumns()), json => WriteJson(json, verdict, context.IsHex),
             () => PrintFields(printer, verdict), () => TableOf(verdict));
         if (context.Format is "simple" or "table")
         {
@@ -68,15 +68,6 @@ internal static class MemberStatusCommand
         member.DatabaseSize is { } size ? GoText.Size(size) : Unknown, member.Version ?? Unknown,
         member.QuorateCommit is { } commit ? $"{member.QuorateVersion}+{commit}" : member.QuorateVersion ?? Unknown,
     ];
-
-    private static void PrintColumns(Printer printer, ClusterVerdict verdict)
-    {
-        string[][] rows = [[.. s_columns.Select(title => title.ToUpperInvariant())], .. verdict.Members.Select(Cells)];
-        foreach (string[] row in rows)
-        {
-            printer.Line(string.Join("  ", row.Select((cell, at) => cell.PadRight(rows.Max(each => each[at].Length)))).TrimEnd());
-        }
-    }
 
     private static Table TableOf(ClusterVerdict verdict)
     {

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
@@ -30,15 +31,19 @@ internal sealed class AccountFinder(Accounts accounts)
     /// <summary>Returns the user that a certificate stands for; null if certificates do not identify users.</summary>
     public Func<X509Certificate2, string?> UserOfCertificate { get; init; } = _ => null;
 
+    /// <summary>Returns the name by which records call the holder of a certificate.</summary>
+    public Func<X509Certificate2, string> NameOfCertificate { get; init; } = _ => "";
+
     /// <summary>Called once for each connection.</summary>
     /// <param name="certificate">The client's certificate; null if it has none.</param>
     /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
-    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting)
+    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null)
     {
         Account? certified = certificate is null
             ? null
             : accounts.Of(UserOfCertificate(certificate) ?? $"certificate {certificate.Thumbprint}");
-        return new ConnectionAccounts(this, certified, countWaiting);
+        var caller = new Caller(certificate is null ? "" : NameOfCertificate(certificate), remote);
+        return new ConnectionAccounts(this, certified, countWaiting, caller);
     }
 
     /// <summary>Returns what a request that ASP.NET handles is charged to.</summary>
@@ -53,7 +58,8 @@ internal sealed class AccountFinder(Accounts accounts)
         return ConnectionOf(http).ChargesOf(token);
     }
 
-    private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null);
+    private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
+        http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null);
 
     private ConnectionAccounts ConnectionOf(HttpContext http)
     {

@@ -12,6 +12,9 @@ namespace Quorate.Http.Callers;
 internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
 {
     private CancellationTokenSource? _ended;
+    private long _proposed;
+    private long _committed;
+    private long _applied;
 
     /// <summary>
     /// Raised when the client has taken a piece of a response. Whoever reserves memory for responses subscribes to it, so that
@@ -23,6 +26,23 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     public Account Account => memory.Account;
 
     public CallMemory Memory => memory;
+
+    public Caller Caller { get; set; } = memory.Caller;
+
+    /// <summary>The request of a method that takes a single one; null until it is parsed.</summary>
+    public object? Request { get; set; }
+
+    /// <summary>What was last proposed to the log for this call; null if nothing was.</summary>
+    public object? Proposal { get; private set; }
+
+    /// <summary>The result of <see cref="Proposal"/>, or else of the call's read; null until there is one.</summary>
+    public object? Result { get; set; }
+
+    /// <summary>The size of all requests so far, in protobuf's format.</summary>
+    public long RequestBytes { get; set; }
+
+    /// <summary>The size of all responses so far, in protobuf's format.</summary>
+    public long ResponseBytes { get; set; }
 
     /// <summary>The job in which the call takes its turns. Only one flow of control may use it at a time.</summary>
     public Job Job => field ??= Account.StartJob();
@@ -81,6 +101,32 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
         HasWritten && failure.Detail is MemoryBudget.ShortageText or MemoryBudget.LostResponseText
             ? new Status(StatusCode.Unavailable, MemoryBudget.LostResponseText)
             : failure;
+
+    public void NoteProposal(object proposal) => (Proposal, Result, _proposed, _committed, _applied) = (proposal, null, 0, 0, 0);
+
+    public void NoteApplied(object result) => (Result, HasWritten) = (result, true);
+
+    public void Reached(WritePhase phase, long timestamp) => _ = phase switch
+    {
+        WritePhase.Proposed => _proposed = timestamp,
+        WritePhase.Committed => _committed = timestamp,
+        _ => _applied = timestamp,
+    };
+
+    /// <summary>Returns how long each phase of a write took. The one that it has not finished lasts until now.</summary>
+    public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) PhasesAt(long now)
+    {
+        if (Proposal is null)
+        {
+            return default;
+        }
+
+        long applied = Within(_applied, now), committed = Within(_committed, applied), proposed = Within(_proposed, committed);
+        return (Stopwatch.GetElapsedTime(Start, proposed), Stopwatch.GetElapsedTime(proposed, committed),
+            Stopwatch.GetElapsedTime(committed, applied));
+
+        long Within(long timestamp, long next) => timestamp == 0 ? next : Math.Max(Start, Math.Min(timestamp, next));
+    }
 
     /// <summary>Raises <see cref="Progressed"/>.</summary>
     public void NoteProgress() => Progressed?.Invoke();

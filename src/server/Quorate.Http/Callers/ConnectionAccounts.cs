@@ -5,10 +5,11 @@ namespace Quorate.Http.Callers;
 /// <summary>The accounts of the calls of one connection, and the memory that they hold on it. It is thread-safe.</summary>
 /// <param name="certified">The account of the connection's certificate; null if it has none.</param>
 /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
-internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting)
+/// <param name="caller">Who makes the calls that have no valid token.</param>
+internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting, Caller caller)
 {
-    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting);
-    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(countWaiting) : null;
+    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting, caller);
+    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(countWaiting, caller) : null;
     private readonly Dictionary<string, Charges> _users = [];
 
     /// <summary>The latest valid token. Most connections use the same one for many calls.</summary>
@@ -42,7 +43,7 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
         {
             if (!_users.TryGetValue(user, out Charges? charges))
             {
-                _users[user] = charges = finder.Accounts.Of(user).StartCharges(countWaiting);
+                _users[user] = charges = finder.Accounts.Of(user).StartCharges(countWaiting, caller.As(user));
             }
 
             _latest = new Login(token, charges);

@@ -36,7 +36,8 @@ internal sealed class Http2Connection
     {
         Context = context;
         Server = server;
-        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting);
+        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
+            context.RemoteEndPoint);
         _keepAlive = new KeepAliveTimer(server.Limits);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);

@@ -22,7 +22,7 @@ internal abstract class CallObserver
     public virtual Activity? Trace(GrpcCall call) => null;
 
     /// <param name="size">The size of a request message in bytes, without its prefix.</param>
-    public virtual void Received(int size)
+    public virtual void Received(GrpcCall call, int size)
     {
     }
 
@@ -34,12 +34,7 @@ internal abstract class CallObserver
     }
 
     /// <param name="size">The size of a response message in bytes, without its prefix.</param>
-    public virtual void Sent(long size)
-    {
-    }
-
-    /// <summary>Called with the response of a unary call, before it is sent.</summary>
-    public virtual void Answered(GrpcCall call, object response)
+    public virtual void Sent(GrpcCall call, long size)
     {
     }
 

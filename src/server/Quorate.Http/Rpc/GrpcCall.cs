@@ -32,15 +32,6 @@ internal sealed class GrpcCall : ClientCall
 
     public GrpcStreamBase Stream { get; }
 
-    /// <summary>The request and the response message, for the log; null until they exist.</summary>
-    public object? Request { get; set; }
-
-    /// <inheritdoc cref="Request"/>
-    public object? Response { get; set; }
-
-    /// <summary>The number of keys found and the size of the response in bytes, for the log.</summary>
-    public (long Keys, long Size) Outcome { get; set; }
-
     /// <summary>What the handler has reserved for the response. It is disposed when the call ends.</summary>
     public IDisposable? ResponseMemory { get; set; }
 

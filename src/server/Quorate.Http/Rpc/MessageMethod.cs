@@ -33,9 +33,7 @@ internal class MessageMethod<TRequest, TResponse>(string path, MessageReader<TRe
 
         var message = (IMessage)response;
         int size = message.CalculateSize();
-        Observer.Sent(size);
-        Observer.Answered(call, response);
-        call.Outcome = (0, size);
+        Observer.Sent(call, size);
         if (size <= SmallSize && TryAnswer(call, message, size))
         {
             return null;

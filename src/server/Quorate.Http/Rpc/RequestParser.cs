@@ -80,7 +80,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
     private T Parse(ReadOnlySpan<byte> message, GrpcCall call)
     {
-        observer.Received(message.Length);
+        observer.Received(call, message.Length);
         if (PartsOf(message) is > 0 and int parts)
         {
             observer.CheckTxnParts(parts);

@@ -86,7 +86,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
     private Task WriteAsync(GrpcCall call, TResponse response, bool hasMore, CancellationToken cancellation)
     {
         int size = sizeOf(response);
-        Observer.Sent(size);
+        Observer.Sent(call, size);
         if (size > SmallBody && response is IBody large)
         {
             return call.SendAsync(large, cancellation);

@@ -12,6 +12,19 @@ internal static class CommonName
 {
     private const string Id = "2.5.4.3";
 
+    /// <summary>Returns the common name for a log; empty if there is none, or if it is malformed.</summary>
+    public static string OrEmpty(X509Certificate2 certificate)
+    {
+        try
+        {
+            return Of(certificate);
+        }
+        catch (Exception error) when (error is AsnContentException or ArgumentException)
+        {
+            return "";
+        }
+    }
+
     /// <summary>Returns the common name; empty if there is none, the last one if there are several.</summary>
     public static string Of(X509Certificate2 certificate)
     {

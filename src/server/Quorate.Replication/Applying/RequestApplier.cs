@@ -92,8 +92,9 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         if (request.LeaseRevoke is { } revoke)
         {
             Admit(request, costs: false);
-            keyspace.DeleteKeys(lessor.Revoke(revoke.ID));
-            return new LeaseRevokeResponse { Header = Header() };
+            IReadOnlyList<byte[]> keys = lessor.Revoke(revoke.ID);
+            keyspace.DeleteKeys(keys);
+            return new LeaseRevokeResponse { Header = Header(), DeletedKeys = keys };
         }
 
         if (request.LeaseCheckpoint is { } checkpoints)

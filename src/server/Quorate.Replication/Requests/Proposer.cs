@@ -61,7 +61,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         {
             ProposalKind kind = request.LeaseRevoke is null ? ProposalKind.Own : ProposalKind.Expiry;
             using IDisposable? space = await rules.ClaimSpaceAsync(request).ConfigureAwait(false);
-            await Propose(request, kind, onlyInTerm, null, null, local.Ending).ConfigureAwait(false);
+            object response = await Propose(request, kind, onlyInTerm, null, null, local.Ending).ConfigureAwait(false);
+            if (response is LeaseRevokeResponse revoked)
+            {
+                local.LeaseExpired?.Invoke(request.LeaseRevoke!, revoked);
+            }
+
             return true;
         }
         catch (Exception error) when (error is EtcdException or AuthException or OperationCanceledException)

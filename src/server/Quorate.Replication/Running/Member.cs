@@ -147,6 +147,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal Findings Findings => _local.Findings;
 
+    void IMember.ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer) => _local.LeaseExpired = observer;
+
     internal History? History => _local.History;
 
     internal MemberLoop Loop => _parts.Workers.Loop;

@@ -42,7 +42,6 @@ public sealed class EtcdApi
         _http = new HttpEndpoints(context.Member, metrics);
         LimitMetrics.Register(metrics.Registry, context.Limits);
         _browser = BrowserApi.Create(context, _dispatcher);
-        context.HotPrefixes = _browser?.HotPrefixes;
         _gateway = context.Options.EnableGateway
             ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))
             : null;

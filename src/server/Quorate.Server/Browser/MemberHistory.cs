@@ -33,13 +33,9 @@ internal sealed class MemberHistory
     public MemberHistory(IMember member)
     {
         _member = member;
-        Prefixes = new HotPrefixes(member.Options.Time);
-        member.Keyspace.Changed += (_, changes) => Prefixes.CountWrites(changes);
         _timer = member.Options.Time.CreateTimer(static state => ((MemberHistory)state!).Step(), this, TimeSpan.Zero, s_step);
         member.Stopped.ContinueWith(_ => _timer.Dispose(), TaskScheduler.Default);
     }
-
-    public HotPrefixes Prefixes { get; }
 
     /// <summary>Pairs of Unix seconds and the revision that the store had then, where it had changed; the latest last.</summary>
     public ReadOnlyMemory<byte> RevisionsJson() => Json(writer =>
@@ -62,7 +58,8 @@ internal sealed class MemberHistory
     });
 
     /// <summary>The samples, and the prefixes that the caller may read.</summary>
-    public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller) => Json(writer =>
+    public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller,
+        IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> prefixes) => Json(writer =>
     {
         // The console divides by the time between samples, which a step of the wall clock must not change.
         TimeProvider time = _member.Options.Time;
@@ -78,7 +75,7 @@ internal sealed class MemberHistory
 
         writer.WriteEndArray();
         writer.WriteStartArray("prefixes");
-        foreach ((byte[] prefix, long reads, long writes, long bytes) in Prefixes.All().Where(use => MayRead(caller, use.Prefix)))
+        foreach ((byte[] prefix, long reads, long writes, long bytes) in prefixes.Where(use => MayRead(caller, use.Prefix)))
         {
             writer.WriteStartObject();
             writer.WriteBase64String("prefix", prefix);

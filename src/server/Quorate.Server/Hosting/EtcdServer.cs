@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Quorate.Http.Callers;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
@@ -34,17 +35,19 @@ public sealed partial class EtcdServer : IAsyncDisposable
     private BackgroundTasks? _backgroundTasks;
     private int _isStopped;
 
-    internal EtcdServer(Member member, EtcdOptions options, EtcdLog log)
+    internal EtcdServer(Member member, EtcdOptions options, EtcdLog log, AuditLog? audit)
     {
         _member = member;
         _options = options;
         _log = log;
-        _services = new ServiceContext(member, ComponentOptions.ForApi(options));
+        _services = new ServiceContext(member, ComponentOptions.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
         BudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
             .Gauges("quorate_build_info", "Quorate's version and commit, as labels, with the value 1.", "commit", "version")
             .With(QuorateBuild.Current.CommitOrUnknown, QuorateBuild.Current.Version).Set(1);
+        member.Options.Metrics.Registry.Counter("quorate_audit_records_lost_total",
+            "Records that could not be written to the audit log.", () => audit?.Lost ?? 0);
         _tracing = options.Tracing.Enable.Value ? new Tracing(options.Tracing, log) : null;
     }
 
@@ -139,6 +142,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _tracing?.Dispose();
         await _member.StopAsync().ConfigureAwait(false);
         await ClosePeerSideAsync().ConfigureAwait(false);
+        await (_services.Options.Audit?.DisposeAsync() ?? default).ConfigureAwait(false);
         if (!WasRemoved)
         {
             _log.Info("closed etcd server", fields);

@@ -1,6 +1,7 @@
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Replication.Joining;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
@@ -23,6 +24,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private bool _isRepeated;
     private ChosenHosts? _chosen;
     private EmptyDirectory? _empty;
+    private AuditLog? _audit;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
@@ -37,6 +39,19 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     public bool WaitsForVote { get; init; }
 
     public async Task<EtcdServer> RunAsync(EtcdOptions options, CancellationToken cancellation)
+    {
+        try
+        {
+            return await RetryUntilStartedAsync(options, cancellation).ConfigureAwait(false);
+        }
+        catch when (_audit is not null)
+        {
+            await _audit.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    private async Task<EtcdServer> RetryUntilStartedAsync(EtcdOptions options, CancellationToken cancellation)
     {
         while (true)
         {
@@ -85,6 +100,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         StartLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectory.Prepare(bound.DataDirectory, log);
+        _audit ??= await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
         SettingNotes.Write(bound, log);
         if (bound.Member.MemoryMlock.Value)
         {
@@ -117,7 +133,10 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         }
 
         Member member = await StartMemberAsync(settings, joiner, transport, cancellation).ConfigureAwait(false);
-        var server = new EtcdServer(member, options, log);
+        var server = new EtcdServer(member, options, log, _audit);
+
+        // The server closes the audit log from now on.
+        _audit = null;
         try
         {
             _chosen?.Write(options.DataDirectory, log);

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Browser;
 
 namespace Quorate.Server.Api;
@@ -44,6 +45,9 @@ public sealed record ApiOptions
 
     /// <summary>Whether to serve the console to browsers.</summary>
     public ConsoleMode Console { get; init; } = ConsoleMode.Off;
+
+    /// <summary>Where changes and refusals are written; null for nowhere.</summary>
+    internal AuditLog? Audit { get; init; }
 
     /// <summary>Limits on what a client may do in one HTTP/2 connection.</summary>
     internal Http2Limits Http2 { get; init; } = new();

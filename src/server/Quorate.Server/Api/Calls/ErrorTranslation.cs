@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Http.Callers;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Calls;
@@ -28,7 +29,10 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler) =>
         binder.AddMethod(method, (request, responses, call) =>
-            TranslateAsync(method, () => handler!(request, responses, call), call));
+        {
+            (call as ClientCall)?.Request = request;
+            return TranslateAsync(method, () => handler!(request, responses, call), call);
+        });
 
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>

@@ -1,9 +1,9 @@
 using System.Diagnostics;
-using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Http.Rpc;
+using Quorate.Http.Callers;
 using Quorate.Protocol;
+using Quorate.Server.Api.Recording;
 
 namespace Quorate.Server.Api.Calls;
 
@@ -19,7 +19,7 @@ internal static class RequestSpans
     public static bool IsTraced => Activity.Current?.Source.Name == Source;
 
     /// <summary>Starts the span of a client's call; returns null if tracing is off or this call is not sampled.</summary>
-    public static Activity? BeginCall(GrpcCall call)
+    public static Activity? BeginCall(ClientCall call)
     {
         if (!s_source.HasListeners())
         {
@@ -35,22 +35,20 @@ internal static class RequestSpans
     }
 
     /// <summary>Records the outcome of a call in its span.</summary>
-    public static void EndCall(Activity span, GrpcCall call, Status status)
+    public static void EndCall(Activity span, IMethod method, FinishedCall call)
     {
-        string method = call.Method.TrimStart('/');
-        int slash = method.IndexOf('/', StringComparison.Ordinal);
         span.SetTag("rpc.system", "grpc");
-        span.SetTag("rpc.service", slash < 0 ? "" : method[..slash]);
-        span.SetTag("rpc.method", method[(slash + 1)..]);
-        span.SetTag("rpc.grpc.status_code", (int)status.StatusCode);
-        if (call.Stream.RemoteEndPoint is IPEndPoint client)
+        span.SetTag("rpc.service", method.ServiceName);
+        span.SetTag("rpc.method", method.Name);
+        span.SetTag("rpc.grpc.status_code", (int)call.Outcome);
+        if (call.Caller.EndPoint is { } client)
         {
             span.SetTag("net.sock.peer.addr", client.Address.ToString());
             span.SetTag("net.sock.peer.port", client.Port);
         }
 
         // Only failures of the server count as errors. A client's request for something that does not exist is none.
-        if (status.StatusCode is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented
+        if (call.Outcome is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented
             or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss)
         {
             span.SetStatus(ActivityStatusCode.Error);

@@ -9,8 +9,8 @@ using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Api.Tenants;
-using Quorate.Server.Browser;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
@@ -45,13 +45,14 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
         UserOfCertificate = certificate => options.ClientCertAuth ? CommonName.Of(certificate) : null,
+        NameOfCertificate = CommonName.OrEmpty,
     };
 
     /// <summary>The limits of users and prefixes.</summary>
     internal TenantLimits Limits { get; } = new(member);
 
-    /// <summary>Counts reads to find the most frequently read keys; null if the console is off.</summary>
-    internal HotPrefixes? HotPrefixes { get; set; }
+    /// <summary>The load, the recent calls and the audit log.</summary>
+    internal CallRecorder Calls { get; } = new(member, options.Audit);
 
     /// <summary>
     /// Number of running streams that end only when the client or the server ends them. Includes those with unsent data.
@@ -145,7 +146,14 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
         if (token is not null)
         {
-            return member.Auth.Resolve(token);
+            // When the call arrived, this member may not have known the token yet.
+            AuthInfo? user = member.Auth.Resolve(token);
+            if (user is not null && call is ClientCall client)
+            {
+                client.Caller = client.Caller.As(user.Username);
+            }
+
+            return user;
         }
 
         string? name = CertifiedNameOf(call);
@@ -170,6 +178,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>Returns the account that a call is charged to.</summary>
     internal Account AccountOf(ServerCallContext call) =>
         call is ClientCall client ? client.Account : Accounts.Of(call.Peer);
+
+    /// <summary>Returns who makes a call, for its records.</summary>
+    internal static Caller OriginOf(ServerCallContext call) => (call as ClientCall)?.Caller ?? Caller.None;
 
     /// <summary>Returns the user name from the caller's certificate, if certificates identify users; otherwise null.</summary>
     public string? CertifiedNameOf(ServerCallContext call) =>
@@ -228,6 +239,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
                 await response.PlanAsync(call.CancellationToken).ConfigureAwait(false);
             }
 
+            (call as ClientCall)?.Result ??= response;
             return response;
         }
         catch
@@ -258,8 +270,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         try
         {
             RequestSpans.Mark("Send raft proposal");
+            (call as ClientCall)?.NoteProposal(request);
             var response = (T)await Limits.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
-            (call as ClientCall)?.HasWritten = true;
+            (call as ClientCall)?.NoteApplied(response);
             RequestSpans.Mark("Receive raft result");
             CountProposal(request, start, null);
             return response;

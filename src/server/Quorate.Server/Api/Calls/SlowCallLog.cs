@@ -1,7 +1,9 @@
 using System.Diagnostics;
-using Quorate.Http.Rpc;
+using Quorate.Http.Callers;
+using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
@@ -12,9 +14,9 @@ namespace Quorate.Server.Api.Calls;
 internal static class SlowCallLog
 {
     /// <summary>Logs a call if it was slow, or if all calls are to be logged (spec 06 §12.6).</summary>
-    public static void LogIfSlow(GrpcCall call, IMember member, ApiOptions options)
+    public static void LogIfSlow(ClientCall call, FinishedCall record, IMember member, ApiOptions options)
     {
-        TimeSpan took = Stopwatch.GetElapsedTime(call.Start);
+        TimeSpan took = record.Duration;
         if (took <= options.SlowCall && !options.LogsCalls)
         {
             return;
@@ -22,18 +24,32 @@ internal static class SlowCallLog
 
         // For calls that do not access keys, the log contains no details of their messages.
         bool isOfKeys = call.Request is RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest;
-        int operations = call.Request is PutRequest ? 1 : (call.Response as TxnResponse)?.Responses.Count ?? 0;
-        long keys = (call.Response as DeleteRangeResponse)?.Deleted ?? call.Outcome.Keys;
-        Log(member, took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats",
+        object? response = (call.Result as LazyResponse)?.Message ?? call.Result;
+        int operations = call.Request is PutRequest ? 1 : (response as TxnResponse)?.Responses.Count ?? 0;
+        long keys = (response as DeleteRangeResponse)?.Deleted ?? (response as RangeResponse)?.Count ?? 0;
+        List<(string, object?)> fields =
+        [
             ("start time", DateTimeOffset.Now - took),
             ("time spent", took),
-            ("remote", call.Stream.RemoteEndPoint?.ToString() ?? ":0"),
+            ("remote", record.Caller.EndPoint is null ? ":0" : record.Caller.Address),
             ("response type", call.Method),
             ("request count", isOfKeys ? operations : -1),
-            ("request size", isOfKeys ? ((Google.Protobuf.IMessage)call.Request!).CalculateSize() : -1),
+            ("request size", isOfKeys ? record.RequestBytes : -1),
             ("response count", isOfKeys ? keys : -1),
-            ("response size", isOfKeys ? call.Outcome.Size : -1),
-            ("request content", isOfKeys ? RequestText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""));
+            ("response size", isOfKeys ? record.ResponseBytes : -1),
+            ("request content", isOfKeys ? RequestText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""),
+        ];
+        if (record.Caller.User.Length > 0)
+        {
+            fields.Add(("user", record.Caller.User));
+        }
+
+        if (took > options.SlowCall && record.Phases != default)
+        {
+            fields.AddRange(("queue", record.Phases.Queue), ("commit", record.Phases.Commit), ("apply", record.Phases.Apply));
+        }
+
+        Log(member, took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats", [.. fields]);
     }
 
     /// <summary>Whether a read took so long that it should be logged.</summary>

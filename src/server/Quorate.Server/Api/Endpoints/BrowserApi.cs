@@ -5,6 +5,7 @@ using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Replication;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Browser;
 using Quorate.WebConsole;
 
@@ -27,8 +28,6 @@ internal sealed class BrowserApi
         _backend = new ConsoleBackend(services, dispatcher);
         _history = new MemberHistory(services.Member);
     }
-
-    public HotPrefixes HotPrefixes => _history.Prefixes;
 
     /// <summary>Null if the server was started with --console=false.</summary>
     public static BrowserApi? Create(ServiceContext services, GrpcDispatcher dispatcher) =>
@@ -68,13 +67,17 @@ internal sealed class BrowserApi
         context.Response.Headers.CacheControl = "no-store";
         ReadOnlyMemory<byte> json = path switch
         {
-            "/quorate/load" => _history.LoadJson(caller),
+            "/quorate/load" => _history.LoadJson(caller, HotPrefixes()),
             "/quorate/verdict" => Encoding.UTF8.GetBytes(VerdictJson.Of(_services.Member.Verdict).ToJsonString()),
             _ => _history.RevisionsJson(),
         };
         await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
         return true;
     }
+
+    private IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> HotPrefixes() =>
+        _services.Calls.Load.Report(LoadMeter.MaxWindow).OwnLoadOfPrefixes()
+            .Select(row => (row.Path, row.Sum.Calls - row.Sum.Writes, row.Sum.Writes, row.Sum.Bytes));
 
     /// <summary>Whether a certificate names the user, as it may for "etcdutl undo --time" and "etcdctl console".</summary>
     private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth

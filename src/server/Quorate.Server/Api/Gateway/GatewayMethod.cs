@@ -11,12 +11,11 @@ using Quorate.Protocol;
 using Quorate.Protocol.Json;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>A method that clients call with JSON.</summary>
-internal abstract class GatewayMethod(IMethod method, MethodMetrics metrics)
+internal abstract class GatewayMethod(IMethod method, MethodRecorder recorder)
 {
     /// <summary>Escapes only what JSON requires.</summary>
     public static readonly JsonWriterOptions JsonOptions = new()
@@ -27,7 +26,7 @@ internal abstract class GatewayMethod(IMethod method, MethodMetrics metrics)
 
     public IMethod Method => method;
 
-    public MethodMetrics Metrics => metrics;
+    public MethodRecorder Recorder => recorder;
 
     /// <summary>Reads the request, calls the service, and writes the response.</summary>
     /// <exception cref="RpcException">The call failed before any part of the response was written.</exception>
@@ -48,14 +47,12 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     private const int Copies = 4;
 
     private readonly Func<byte[], TRequest> _parse;
-    private readonly MemberMetrics _all;
 
-    protected GatewayMethod(Method<TRequest, TResponse> method, MethodMetrics metrics, MemberMetrics all)
-        : base(method, metrics)
+    protected GatewayMethod(Method<TRequest, TResponse> method, MethodRecorder recorder)
+        : base(method, recorder)
     {
         Func<DeserializationContext, TRequest> read = method.RequestMarshaller.ContextualDeserializer;
         _parse = bytes => read(new Payload(bytes));
-        _all = all;
         RequestType = ((IMessage)_parse([])).Descriptor;
     }
 
@@ -70,7 +67,8 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     protected async Task<TRequest> ReadRequestAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
     {
         var body = new JsonRequests(http.Request, call.Memory, limits, isStream: false);
-        return (await body.ReadAsync(json => Parse(json, call, limits), call.CancellationToken))!;
+        call.Request = await body.ReadAsync(json => Parse(json, call, limits), call.CancellationToken);
+        return (TRequest)call.Request!;
     }
 
     /// <summary>Parses a request, and counts it as memory of the call.</summary>
@@ -86,8 +84,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             throw new RpcException(new Status(StatusCode.InvalidArgument, TextOf(error)));
         }
 
-        Metrics.Received.Add();
-        _all.ClientReceivedBytes.Add(bytes.Length);
+        Recorder.Received(call, bytes.Length);
         if (bytes.Length > limits.MaxReceiveBytes)
         {
             throw new RpcException(MessagePrefix.TooLarge(bytes.Length, limits.MaxReceiveBytes));
@@ -107,19 +104,11 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         {
             http.Response.ContentType = "application/json";
             http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
-            if (!Metrics.IsUnary)
+            if (!Recorder.IsUnary)
             {
                 MessageChunks.BeginBody(http);
             }
         }
-    }
-
-    /// <summary>Counts a response in the metrics.</summary>
-    /// <param name="size">The size of the message in protobuf's format, in bytes.</param>
-    protected void CountSent(long size)
-    {
-        Metrics.Sent.Add();
-        _all.ClientSentBytes.Add(size);
     }
 
     /// <summary>Writes a message at the client's pace; for a stream, as a line. The caller flushes the last piece.</summary>
@@ -139,7 +128,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             cancellation.ThrowIfCancellationRequested();
         }
 
-        CountSent(size);
+        Recorder.Sent(call, size);
         BeginAnswer(http, call);
         ReadOnlyMemory<byte> rest = Convert(message);
         MessageChunks.BeginMessage(http, rest.Length);
@@ -157,13 +146,13 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     private ReadOnlyMemory<byte> Convert(IMessage message)
     {
         var json = new ArrayBufferWriter<byte>();
-        json.Write(Metrics.IsUnary ? default : LineStart);
+        json.Write(Recorder.IsUnary ? default : LineStart);
         using (var writer = new Utf8JsonWriter(json, JsonOptions))
         {
             WireToJson.Write(writer, message);
         }
 
-        json.Write(Metrics.IsUnary ? default : LineEnd);
+        json.Write(Recorder.IsUnary ? default : LineEnd);
         return json.WrittenMemory;
     }
 

@@ -17,22 +17,20 @@ using Quorate.Server.Operations;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// Serves the gRPC methods as JSON over HTTP/1.1 (spec 01 §5). It calls the services within the process, and counts its calls in
-/// the same metrics.
+/// Serves the gRPC methods as JSON over HTTP/1.1 (spec 01 §5). It calls the services within the process, and records its calls
+/// in the same way.
 /// </summary>
 internal sealed class JsonGateway
 {
     private readonly FrozenDictionary<string, GatewayMethod> _methods;
     private readonly ServiceContext _context;
-    private readonly MemberMetrics _metrics;
     private readonly OldClients _oldClients;
 
     public JsonGateway(GrpcServices services, ServiceContext context, MemberMetrics metrics)
     {
         _oldClients = new OldClients(context);
         _context = context;
-        _metrics = metrics;
-        var binder = new Binder(services, metrics);
+        var binder = new Binder(services, context, metrics);
         services.Bind(binder);
         _methods = binder.Methods.ToFrozenDictionary(StringComparer.Ordinal);
     }
@@ -82,40 +80,53 @@ internal sealed class JsonGateway
 
     private async Task CallAsync(HttpContext http, GatewayMethod method)
     {
-        method.Metrics.Started.Add();
-        _metrics.Grpc.CountRequest(null, method.Metrics.IsUnary);
-        long start = Stopwatch.GetTimestamp();
-        StatusCode code = StatusCode.OK;
-        GatewayCall? started = null;
-        try
+        MethodRecorder recorder = method.Recorder;
+        recorder.Started(version: null);
+        Status status = ReadTimeout(http, out TimeSpan? timeout);
+        using (WorkCounter.Call? work = recorder is { IsUnary: true, IsEndless: false } ? _context.GatewayWork.Begin() : null)
         {
-            TimeSpan? timeout = http.Request.Headers["Grpc-Timeout"] is [var text, ..] ? Timeout(text ?? "") : null;
-            using WorkCounter.Call? work = method.Metrics.IsUnary && method.Method.Name is not ("Lock" or "Campaign")
-                ? _context.GatewayWork.Begin() : null;
             Charges charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
-            started = call;
+            using Activity? span = RequestSpans.BeginCall(call);
+            Activity.Current = span ?? Activity.Current;
+            try
+            {
+                if (status.StatusCode == StatusCode.OK)
+                {
+                    // This is what is recorded if the connection fails.
+                    status = Status.DefaultCancelled;
+                    status = await RunAsync(http, method, call);
+                }
+            }
+            finally
+            {
+                recorder.Ended(call, status, span);
+            }
+        }
+
+        if (status.StatusCode != StatusCode.OK && !status.Equals(Status.DefaultCancelled))
+        {
+            await FailAsync(http, recorder.IsUnary, status);
+        }
+    }
+
+    /// <summary>Returns the outcome of a call; <see cref="Status.DefaultCancelled"/> if the client cannot be told.</summary>
+    private async Task<Status> RunAsync(HttpContext http, GatewayMethod method, GatewayCall call)
+    {
+        try
+        {
             await method.CallAsync(http, call, new GatewayLimits(_context.MaxReceiveBytes, _context.Options.MaxTxnOperations));
-            code = call.Status.StatusCode;
+            return Status.DefaultSuccess;
         }
         catch (RpcException error)
         {
-            Status outcome = started?.OutcomeOf(error.Status) ?? error.Status;
-            code = outcome.StatusCode;
-            await FailAsync(http, method.Metrics.IsUnary, outcome);
-        }
-        catch (OperationCanceledException) when (!http.RequestAborted.IsCancellationRequested && !http.Response.HasStarted)
-        {
-            code = StatusCode.DeadlineExceeded;
-            await FailAsync(http, method.Metrics.IsUnary, new Status(code, "context deadline exceeded"));
+            return call.OutcomeOf(error.Status);
         }
         catch (OperationCanceledException)
         {
-            code = StatusCode.Cancelled;
-        }
-        finally
-        {
-            method.Metrics.End(code, start);
+            return http.RequestAborted.IsCancellationRequested || http.Response.HasStarted
+                ? Status.DefaultCancelled
+                : new Status(StatusCode.DeadlineExceeded, "context deadline exceeded");
         }
     }
 
@@ -184,15 +195,15 @@ internal sealed class JsonGateway
         return http.Response.WriteAsync(body, http.RequestAborted);
     }
 
-    /// <summary>Parses a Grpc-Timeout header; returns null for no limit.</summary>
-    private static TimeSpan? Timeout(string text)
+    /// <summary>Parses the header Grpc-Timeout. An error status refuses the call.</summary>
+    /// <param name="timeout">Null for no limit.</param>
+    private static Status ReadTimeout(HttpContext http, out TimeSpan? timeout)
     {
-        if (!GrpcTimeout.TryParse(text, out TimeSpan timeout))
-        {
-            throw new RpcException(new Status(StatusCode.InvalidArgument, $"invalid grpc-timeout: {text}"));
-        }
-
-        return timeout == TimeSpan.Zero || timeout == TimeSpan.MaxValue ? null : timeout;
+        TimeSpan given = TimeSpan.Zero;
+        string? text = http.Request.Headers["Grpc-Timeout"] is [var first, ..] ? first ?? "" : null;
+        bool isValid = text is null || GrpcTimeout.TryParse(text, out given);
+        timeout = given == TimeSpan.Zero || given == TimeSpan.MaxValue ? null : given;
+        return isValid ? Status.DefaultSuccess : new Status(StatusCode.InvalidArgument, $"invalid grpc-timeout: {text}");
     }
 
     private int HttpStatus(StatusCode code) => code switch
@@ -214,34 +225,34 @@ internal sealed class JsonGateway
         _ => StatusCodes.Status500InternalServerError,
     };
 
-    private sealed class Binder(GrpcServices services, MemberMetrics metrics) : ServiceBinderBase
+    private sealed class Binder(GrpcServices services, ServiceContext context, MemberMetrics metrics) : ServiceBinderBase
     {
         public Dictionary<string, GatewayMethod> Methods { get; } = [];
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
-            Add(method, series => method.Name is "Range" or "Put" or "DeleteRange" or "Txn"
-                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, series, metrics)
-                : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, series, metrics));
+            Add(method, recorder => method.Name is "Range" or "Put" or "DeleteRange" or "Txn"
+                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, recorder)
+                : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler) =>
-            Add(method, series => new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, series, metrics));
+            Add(method, recorder => new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>
-            Add(method, series => method is Method<WatchRequest, WatchResponse> watch
-                ? new WatchGatewayMethod(watch, services.Watches, series, metrics)
-                : new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, series, metrics));
+            Add(method, recorder => method is Method<WatchRequest, WatchResponse> watch
+                ? new WatchGatewayMethod(watch, services.Watches, recorder)
+                : new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
-        private void Add(IMethod method, Func<MethodMetrics, GatewayMethod> create)
+        private void Add(IMethod method, Func<MethodRecorder, GatewayMethod> create)
         {
             if (!services.Offers(method) || !GatewayRoutes.Paths.TryGetValue(method.FullName, out string[]? paths))
             {
                 return;
             }
 
-            GatewayMethod made = create(metrics.Grpc.Method(method.ServiceName, method.Name, method.Type));
+            GatewayMethod made = create(new MethodRecorder(method, metrics, context));
             foreach (string path in paths)
             {
                 Methods[path] = made;

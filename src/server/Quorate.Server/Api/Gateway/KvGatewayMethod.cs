@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc.Reading;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 
@@ -12,8 +11,8 @@ namespace Quorate.Server.Api.Gateway;
 /// A method whose response may have key-value pairs. They are written in turns, as fast as the client receives them.
 /// </summary>
 internal sealed class KvGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, KvService service, MethodMetrics metrics, MemberMetrics all)
-    : GatewayMethod<TRequest, TResponse>(method, metrics, all)
+    Method<TRequest, TResponse> method, KvService service, MethodRecorder recorder)
+    : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
 {
@@ -51,7 +50,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
             response.Prolong();
         }
 
-        CountSent(size);
+        Recorder.Sent(call, size);
         BeginAnswer(http, call);
         using var writer = new Utf8JsonWriter(http.Response.BodyWriter, JsonOptions);
         var json = new LazyJson(writer, response);

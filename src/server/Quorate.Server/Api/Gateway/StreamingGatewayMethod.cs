@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 
@@ -16,16 +15,16 @@ internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMetho
     private readonly Func<HttpContext, GatewayLimits, IServerStreamWriter<TResponse>, GatewayCall, Task> _handler;
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse> handler,
-        MethodMetrics metrics, MemberMetrics all)
-        : base(method, metrics, all)
+        MethodRecorder recorder)
+        : base(method, recorder)
     {
         _handler = async (http, limits, responses, call) =>
             await handler(await ReadRequestAsync(http, call, limits), responses, call);
     }
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse> handler,
-        MethodMetrics metrics, MemberMetrics all)
-        : base(method, metrics, all)
+        MethodRecorder recorder)
+        : base(method, recorder)
     {
         _handler = (http, limits, responses, call) => handler(new Requests(this, http, call, limits), responses, call);
     }

@@ -1,14 +1,13 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>A method with one request and one response.</summary>
 internal sealed class UnaryGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodMetrics metrics, MemberMetrics all)
-    : GatewayMethod<TRequest, TResponse>(method, metrics, all)
+    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodRecorder recorder)
+    : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
 {

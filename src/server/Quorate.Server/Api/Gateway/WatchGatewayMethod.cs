@@ -7,14 +7,13 @@ using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>The method Watch. It converts events to JSON one after another, as fast as the client receives them.</summary>
 internal sealed class WatchGatewayMethod(
-    Method<WatchRequest, WatchResponse> method, WatchService service, MethodMetrics metrics, MemberMetrics all)
-    : GatewayMethod<WatchRequest, WatchResponse>(method, metrics, all)
+    Method<WatchRequest, WatchResponse> method, WatchService service, MethodRecorder recorder)
+    : GatewayMethod<WatchRequest, WatchResponse>(method, recorder)
 {
     public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) => ErrorTranslation.TranslateAsync(
         Method, () => service.WatchInFrames(new Requests(this, http, call, limits), new Frames(this, http, call), call), call);
@@ -37,7 +36,7 @@ internal sealed class WatchGatewayMethod(
 
         public async Task WriteAsync(WatchFrame message, CancellationToken cancellationToken)
         {
-            method.CountSent(message.Size);
+            method.Recorder.Sent(call, message.Size);
             method.BeginAnswer(http, call);
             if (MessageChunks.IsFramed(http))
             {

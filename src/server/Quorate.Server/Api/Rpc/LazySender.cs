@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Reading;
-using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Rpc;
 
@@ -20,9 +19,7 @@ internal static class LazySender
         using (response)
         {
             var body = new LazyBody(response);
-            observer.Sent(body.MessageSize);
-            call.Response = response.Message;
-            call.Outcome = ((response.Message as RangeResponse)?.Count ?? 0, body.MessageSize);
+            observer.Sent(call, body.MessageSize);
             if (body.Size <= SmallSize && TrySendSmall(call, body))
             {
                 return;

@@ -226,7 +226,6 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     {
         services.Member.Options.Metrics.Ranges.Add();
         _rangeTimes.ObserveSince(start);
-        services.HotPrefixes?.CountRead(request.Key.Span, response.RowsOf(response.Message)!.Size);
         if (SlowCallLog.IsSlowRead(services.Member, start, out TimeSpan took))
         {
             var message = (RangeResponse)response.Message;

@@ -4,13 +4,14 @@ using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
+using Quorate.Server.Api.Recording;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Services;
 
 /// <summary>Sends the responses of one watch stream, in the caller's turns when it has much to send.</summary>
 /// <param name="writer">Takes <see cref="WatchFrame"/>s or <see cref="WatchResponse"/>s.</param>
-internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer)
+internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer, ServerCallContext call)
 {
     /// <summary>Number of bytes that may be buffered while more events are ready.</summary>
     private const int FlushBytes = 64 * 1024;
@@ -22,6 +23,9 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
     private readonly IResumableWriter? _resumable = writer as IResumableWriter;
     private readonly IServerStreamWriter<WatchFrame>? _frames = writer as IServerStreamWriter<WatchFrame>;
     private long _unsent;
+
+    /// <summary>Sent bytes that the load does not include yet, and the key of their first event.</summary>
+    private (byte[] Key, long Bytes) _uncounted = ([], 0);
 
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -65,6 +69,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
             // Send responses that are ready at the same time in one write.
             _unsent += frame.Size;
             bool isLast = _unsent >= FlushBytes || (frame.IsLast && !stream.HasMore);
+            CountLoad(output.Events is [var head, ..] ? head.Change.Key : [], frame.Size, isLast);
             await WriteAsync(frame, isLast, cancellation).ConfigureAwait(false);
             _unsent = isLast ? 0 : _unsent;
         }
@@ -82,6 +87,28 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
 
         _frames.WriteOptions = isLast ? s_last : s_more;
         return _frames.WriteAsync(frame, cancellation);
+    }
+
+    /// <summary>One event can go to thousands of watchers of a stream, so their responses are counted together.</summary>
+    private void CountLoad(byte[] key, int bytes, bool isLast)
+    {
+        if (key != _uncounted.Key && _uncounted.Bytes > 0)
+        {
+            Flush();
+        }
+
+        _uncounted = (key, _uncounted.Bytes + bytes);
+        if (isLast)
+        {
+            Flush();
+        }
+
+        void Flush()
+        {
+            var load = new LoadSum(ResponseBytes: _uncounted.Bytes);
+            services.Calls.Load.Add(ServiceContext.OriginOf(call), "Watch", _uncounted.Key, load);
+            _uncounted = ([], 0);
+        }
     }
 
     private void Count(WatchOutput output, TimeSpan took)

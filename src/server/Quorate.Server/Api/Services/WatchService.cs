@@ -40,6 +40,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         services.CheckCall(context);
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         _permissions.Add(stream, services.CertifiedNameOf(context));
+        services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
         // The spans of traced watches. Each lasts until its watch is cancelled or the stream ends.
         var spans = new Dictionary<long, Activity>();
@@ -48,7 +49,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         Task<bool> leaderless = CallMetadata.WantsLeader(context) ? WatchLeaderAsync(ended) : Task.FromResult(false);
         try
         {
-            await new WatchSender(services, stream, writer).RunAsync(ended.Token).ConfigureAwait(false);
+            await new WatchSender(services, stream, writer, context).RunAsync(ended.Token).ConfigureAwait(false);
         }
         catch (OperationCanceledException canceled)
         {
@@ -74,6 +75,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             await ended.CancelAsync().ConfigureAwait(false);
             await Task.WhenAll(requests, progress).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _permissions.Forget(stream);
+            services.Calls.Load.Forget(stream);
             foreach (Activity span in spans.Values)
             {
                 span.Dispose();
@@ -156,6 +158,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         }
         catch (EtcdException error)
         {
+            services.Calls.KeepRefusal(ServiceContext.OriginOf(context), request, error);
             stream.Refuse(WatchPermissions.ReasonOf(error));
         }
 

@@ -13,8 +13,6 @@ namespace Quorate.Server.Api.Services;
 /// </summary>
 internal abstract class WriteCallback(ServiceContext services, ClientCall call) : IProposalCallback, ICall
 {
-    private InternalRaftRequest? _proposal;
-
     public Account Account => call.Account;
 
     public bool IsCancelled => call.IsCancelled;
@@ -23,7 +21,7 @@ internal abstract class WriteCallback(ServiceContext services, ClientCall call) 
 
     public void Propose(InternalRaftRequest proposal)
     {
-        _proposal = proposal;
+        call.NoteProposal(proposal);
         try
         {
             services.Member.Propose(proposal, this, CancellationToken.None);
@@ -36,14 +34,14 @@ internal abstract class WriteCallback(ServiceContext services, ClientCall call) 
 
     public void Done(object? response, Exception? error)
     {
-        services.CountProposal(_proposal!, call.Start, error);
+        services.CountProposal((InternalRaftRequest)call.Proposal!, call.Start, error);
         if (response is null)
         {
             Fail(error!);
             return;
         }
 
-        call.HasWritten = true;
+        call.NoteApplied(response);
         if (response is LazyResponse lazy)
         {
             Respond(lazy);

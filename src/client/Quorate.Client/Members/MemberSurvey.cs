@@ -1,0 +1,82 @@
+using Grpc.Core;
+using Quorate.Client.Connections;
+using Quorate.Protocol;
+
+namespace Quorate.Client.Members;
+
+/// <summary>
+/// Makes the same call at each member, without a quorum. It tries the members' client URLs and the client's endpoints, and goes
+/// by the ids in the responses, because a URL can lead to another member or cluster.
+/// </summary>
+internal static class MemberSurvey
+{
+    /// <summary>Returns the response of each member, or why there is none.</summary>
+    /// <exception cref="EtcdException">No member responds.</exception>
+    public static async Task<IReadOnlyList<(Member Member, T? Response, string Error)>> AskAsync<T>(ClusterConnection client,
+        Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, Func<T, ResponseHeader> headerOf, CancellationToken cancellation)
+        where T : class
+    {
+        MemberListResponse list = await ClusterObserver.ListMembersAsync(client, cancellation).ConfigureAwait(false);
+        Dictionary<ulong, T> responses = [];
+        Dictionary<string, EtcdException> errors = [];
+        string[] urls = [.. list.Members.SelectMany(member => member.ClientURLs).Concat(client.Options.Endpoints).Distinct()];
+
+        // Behind a load balancer, each new connection may lead to another member.
+        for (int round = 0; round < 4 * list.Members.Count && urls.Length > 0 && responses.Count < list.Members.Count; round++)
+        {
+            await using var calls = new DirectCalls(client);
+            string? token = client.Token;
+            await Task.WhenAll(urls.Select(url => AskAsync(calls, url))).ConfigureAwait(false);
+            if (round == 0 && errors.Values.Any(error => ClusterConnection.IsStale(error.Message)) && client.ForgetToken(token))
+            {
+                await client.AuthenticateAsync(null, cancellation).ConfigureAwait(false);
+                errors.Clear();
+                continue;
+            }
+
+            urls = [.. urls.Where(url => !errors.ContainsKey(url) && list.Members.Count(each => Has(each, url)) != 1)];
+        }
+
+        return responses.Count == 0 && errors.Values.OrderBy(error => error.IsTransient).FirstOrDefault() is { } refusal
+            ? throw new EtcdException(refusal.Code, TextOf(refusal), refusal)
+            : [.. list.Members.Select(member => (member, responses.GetValueOrDefault(member.ID), ErrorOf(member)))];
+
+        string ErrorOf(Member member) => member switch
+        {
+            _ when responses.ContainsKey(member.ID) => "",
+            { ClientURLs: [] } => "it has not started",
+            _ => errors.Where(each => Has(member, each.Key)).Select(each => TextOf(each.Value))
+                .FirstOrDefault("its client URL leads to another member"),
+        };
+
+        async Task AskAsync(DirectCalls calls, string url)
+        {
+            try
+            {
+                T response = await calls.CallAsync(url, call, cancellation).ConfigureAwait(false);
+                lock (responses)
+                {
+                    if (headerOf(response).ClusterId == list.Header.ClusterId)
+                    {
+                        responses.TryAdd(headerOf(response).MemberId, response);
+                    }
+                }
+            }
+            catch (EtcdException error)
+            {
+                lock (errors)
+                {
+                    errors[url] = error;
+                }
+            }
+        }
+    }
+
+    /// <summary>An endpoint may lack its scheme.</summary>
+    private static bool Has(Member member, string url) =>
+        member.ClientURLs.Any(each => each == url || each.EndsWith($"://{url}", StringComparison.Ordinal));
+
+    private static string TextOf(EtcdException error) => error.Code == StatusCode.Unimplemented
+        ? "members of Go etcd and of Quorate before 0.4 do not record calls"
+        : error.Message;
+}

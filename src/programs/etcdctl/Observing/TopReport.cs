@@ -1,0 +1,93 @@
+using Google.Protobuf;
+using Quorate.Protocol;
+using Quorate.Protocol.Observing;
+
+namespace Quorate.Etcdctl.Observing;
+
+/// <summary>Merges and ranks the load of all members.</summary>
+/// <param name="sort">One of <see cref="Sorts"/>.</param>
+internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? Response, string Error)> members, string sort)
+{
+    public static readonly string[] Sorts = ["share", "calls", "writes", "bytes", "time", "watchers"];
+
+    /// <summary>A folder is left out if one of its subfolders has this share of it.</summary>
+    private const double NearlyAll = 0.95;
+
+    private readonly CallLoadResponse[] _responses = [.. members.Select(each => each.Response).OfType<CallLoadResponse>()];
+
+    public TopRow Total => field ??= new TopRow { Loads = [.. _responses.Select(each => (each.Total, each.DurationMs))] };
+
+    public TimeSpan Duration => TimeSpan.FromMilliseconds(_responses.Select(each => each.DurationMs).DefaultIfEmpty().Max());
+
+    public bool IsOwnOnly => _responses.Any(each => each.IsOwnOnly);
+
+    public IEnumerable<TopRow> ByMember() => Rank(members.Where(each => each.Response is not null).Select(each =>
+        new TopRow { Name = Cells.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));
+
+    public IEnumerable<TopRow> ByCaller(bool withHost) => Rank(
+        from response in _responses
+        from caller in response.Callers
+        group (caller, response.DurationMs) by (caller.User, Host: withHost ? caller.Host : "") into same
+        select new TopRow
+        {
+            Name = same.Key.User,
+            Host = same.Key.Host,
+            Loads = [.. same.Select(each => (each.caller.Load, each.DurationMs))],
+            Parts = [.. Rank(PartsOf(same))],
+        });
+
+    /// <param name="depth">The number of levels; 0 for all, without the folders that only repeat one of their subfolders.</param>
+    public IEnumerable<TopRow> ByPrefix(int depth)
+    {
+        IEnumerable<TopRow> merged =
+            from response in _responses
+            from each in response.Prefixes
+            group (each.Load, response.DurationMs) by each.Prefix into same
+            select new TopRow { Prefix = same.Key, Loads = [.. same] };
+        TopRow[] rows = [.. merged];
+        ILookup<ByteString, TopRow> children = rows.Where(row => !row.Prefix.IsEmpty).ToLookup(row => ParentOf(row.Prefix));
+        return Rank(depth > 0
+            ? rows.Where(row => DepthOf(row.Prefix) == depth || (DepthOf(row.Prefix) < depth && !children.Contains(row.Prefix)))
+            : rows.Where(row => !children[row.Prefix].Any(child => IsNearlyAll(child, row))));
+    }
+
+    /// <summary>Says what the figures do not cover.</summary>
+    public IEnumerable<string> Notes(TimeSpan window) =>
+    [
+        .. Cells.NotesOnMissing(members),
+        .. members.Where(each => each.Response?.DurationMs < window.TotalMilliseconds)
+            .GroupBy(each => each.Response!.DurationMs / 1000, each => Cells.Name(Cells.NameOf(each.Member)))
+            .Select(same => $"For {string.Join(", ", same)}, only the last {same.Key}s are known (after a start, or with very "
+                + "many prefixes)."),
+        .. IsOwnOnly ? [Cells.OwnOnlyNote] : Array.Empty<string>(),
+    ];
+
+    private static IEnumerable<TopRow> PartsOf(IEnumerable<(CallerLoad Caller, long Milliseconds)> callers) =>
+        from each in callers
+        from part in each.Caller.Methods
+        group (part.Load, each.Milliseconds) by (part.Method, part.Prefix) into same
+        select new TopRow { Name = same.Key.Method, Prefix = same.Key.Prefix, Loads = [.. same] };
+
+    private static long BytesOf(Load load) => load.RequestBytes + load.ResponseBytes;
+
+    private static int DepthOf(ByteString prefix) => prefix.IsEmpty ? 0 : prefix.Span[1..].Count((byte)'/');
+
+    private static ByteString ParentOf(ByteString prefix) =>
+        ByteString.CopyFrom(prefix.Span[..(prefix.Span[..^1].LastIndexOf((byte)'/') + 1)]);
+
+    private static bool IsNearlyAll(TopRow part, TopRow whole) =>
+        ((Func<Load, long>[])[load => load.Calls, BytesOf, load => load.Watchers])
+            .All(figure => part.Sum(figure) >= NearlyAll * whole.Sum(figure));
+
+    private IEnumerable<TopRow> Rank(IEnumerable<TopRow> rows) => rows.OrderByDescending(row => sort switch
+    {
+        "calls" => row.Rate(load => load.Calls),
+        "writes" => row.Rate(load => load.Writes),
+        "bytes" => row.Rate(BytesOf),
+        "time" => row.Rate(load => load.DurationUs),
+        "watchers" => row.Sum(load => load.Watchers),
+        _ => ShareOf(row, load => load.Calls) + ShareOf(row, BytesOf) + ShareOf(row, load => load.DurationUs),
+    }).ThenByDescending(row => row.Sum(load => load.Watchers));
+
+    private double ShareOf(TopRow row, Func<Load, long> figure) => row.Rate(figure) / Math.Max(Total.Rate(figure), 1e-9);
+}

@@ -1,0 +1,25 @@
+using Google.Protobuf;
+using Quorate.Protocol.Observing;
+
+namespace Quorate.Etcdctl.Observing;
+
+/// <summary>The load of a caller, a prefix or a member, summed over the members that report it.</summary>
+internal sealed class TopRow
+{
+    /// <summary>The user or the member; for a part, the method.</summary>
+    public string Name { get; init; } = "";
+
+    public string Host { get; init; } = "";
+
+    public ByteString Prefix { get; init; } = ByteString.Empty;
+
+    /// <summary>The largest parts of a caller's load.</summary>
+    public IReadOnlyList<TopRow> Parts { get; init; } = [];
+
+    /// <summary>Members can cover different times, so each figure comes with its own.</summary>
+    public required IReadOnlyList<(Load Load, long Milliseconds)> Loads { get; init; }
+
+    public long Sum(Func<Load, long> figure) => Loads.Sum(each => figure(each.Load));
+
+    public double Rate(Func<Load, long> figure) => Loads.Sum(each => figure(each.Load) * 1e3 / Math.Max(each.Milliseconds, 1));
+}

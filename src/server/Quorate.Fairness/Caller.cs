@@ -1,0 +1,27 @@
+using System.Net;
+
+namespace Quorate.Fairness;
+
+/// <summary>Who makes calls on a connection. It is for records, and grants no permissions.</summary>
+internal sealed class Caller(string user, EndPoint? remote)
+{
+    /// <summary>The member itself, or a client whose connection is not known.</summary>
+    public static readonly Caller None = new("", null);
+
+    /// <summary>The authenticated user, or else the common name of the certificate; empty if there is neither.</summary>
+    public string User => user;
+
+    /// <summary>Null for a Unix socket.</summary>
+    public IPEndPoint? EndPoint { get; } = remote is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
+        ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
+        : remote as IPEndPoint;
+
+    /// <summary>The IP address; empty for a Unix socket.</summary>
+    public string Host => field ??= EndPoint?.Address.ToString() ?? "";
+
+    /// <summary>The IP address and the port; empty for a Unix socket.</summary>
+    public string Address => field ??= EndPoint?.ToString() ?? "";
+
+    /// <summary>Returns the caller with this name on the same connection.</summary>
+    public Caller As(string name) => name == user ? this : new Caller(name, EndPoint);
+}

@@ -1,0 +1,122 @@
+using System.Diagnostics;
+using Grpc.Core;
+using Quorate.Http.Callers;
+using Quorate.Mvcc.Reading;
+using Quorate.Protocol;
+using Quorate.Server.Api.Recording;
+using Quorate.Server.Operations;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>
+/// Follows the calls of one method, whether they arrive as gRPC or as JSON. It makes one record of each, for the metrics, the
+/// trace, the log and the <see cref="CallRecorder"/> (spec 06 §12.6, §15.5, §16).
+/// </summary>
+internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceContext context)
+{
+    private readonly MethodMetrics _metrics = all.Grpc.Method(method.ServiceName, method.Name, method.Type);
+    private readonly CallClassifier _classifier = new(method.Name);
+    private readonly string _name = method.Name;
+
+    /// <summary>The service counts the events, because it knows their keys.</summary>
+    private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
+
+    /// <summary>Whether the load is counted message by message, because a call may last for days.</summary>
+    private readonly bool _isLasting = method.Type == MethodType.DuplexStreaming || method.Name is "Observe" or "Watch";
+
+    private readonly bool _waitsForOthers = method.Name is "Lock" or "Campaign";
+
+    public bool IsUnary => _metrics.IsUnary;
+
+    /// <summary>Whether calls last until the client or another call ends them.</summary>
+    public bool IsEndless => _isLasting || _waitsForOthers;
+
+    /// <param name="version">The API version that the client has sent; null if it has sent none.</param>
+    public void Started(string? version)
+    {
+        _metrics.Started.Add();
+        all.Grpc.CountRequest(version, IsUnary);
+    }
+
+    /// <param name="size">The size of a request in protobuf's format, in bytes.</param>
+    public void Received(ClientCall call, int size)
+    {
+        _metrics.Received.Add();
+        all.ClientReceivedBytes.Add(size);
+        call.RequestBytes += size;
+        if (_isLasting)
+        {
+            context.Calls.Load.Add(call.Caller, _name, new LoadSum(Calls: 1, RequestBytes: size));
+        }
+    }
+
+    /// <param name="size">The size of a response in protobuf's format, in bytes.</param>
+    public void Sent(ClientCall call, long size)
+    {
+        _metrics.Sent.Add();
+        all.ClientSentBytes.Add(size);
+        call.ResponseBytes += size;
+        if (_isLasting && !_isWatch)
+        {
+            context.Calls.Load.Add(call.Caller, _name, new LoadSum(ResponseBytes: size));
+        }
+    }
+
+    public void Ended(ClientCall call, Status status, Activity? span)
+    {
+        FinishedCall record = RecordOf(call, status);
+        context.Calls.Keep(record);
+        if (!_isLasting)
+        {
+            context.Calls.Load.Add(record, _waitsForOthers ? TimeSpan.Zero : record.Duration);
+        }
+
+        _metrics.End(record.Outcome, call.Start);
+        if (span is not null)
+        {
+            RequestSpans.EndCall(span, method, record);
+        }
+
+        if (IsUnary)
+        {
+            SlowCallLog.LogIfSlow(call, record, context.Member, context.Options);
+        }
+    }
+
+    private static long RevisionOf(object? result) => result switch
+    {
+        PutResponse put => put.Header?.Revision,
+        LazyResponse lazy => RevisionOf(lazy.Message),
+        TxnResponse txn => txn.Header?.Revision,
+        RangeResponse range => range.Header?.Revision,
+        DeleteRangeResponse deleted => deleted.Header?.Revision,
+        LeaseRevokeResponse revoked => revoked.Header?.Revision,
+        _ => null,
+    } ?? 0;
+
+    private FinishedCall RecordOf(ClientCall call, Status status)
+    {
+        long now = Stopwatch.GetTimestamp();
+        TimeSpan duration = Stopwatch.GetElapsedTime(call.Start, now);
+        Access[] keys = Accesses.Of(call.Proposal ?? call.Request, call.Result);
+        CallKinds intent = _classifier.IntentOf(call.Request, keys);
+        CallKinds kinds = CallClassifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
+            | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
+
+        // Other errors may quote the request.
+        bool hasFixedError = status.StatusCode != StatusCode.OK && EtcdErrors.KindOf(status.Detail) != default;
+        return new FinishedCall(call.Caller, _name, keys)
+        {
+            Kinds = kinds,
+            IsWrite = intent != CallKinds.None,
+            Subject = kinds == CallKinds.None ? "" : Subjects.Of(call.Request, call.Result, context.Member.Auth),
+            Revision = RevisionOf(call.Result),
+            Outcome = status.StatusCode,
+            Error = hasFixedError ? Subjects.Truncate(status.Detail) : "",
+            RequestBytes = call.RequestBytes,
+            ResponseBytes = call.ResponseBytes,
+            Duration = duration,
+            Phases = call.PhasesAt(now),
+        };
+    }
+}

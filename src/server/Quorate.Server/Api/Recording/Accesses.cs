@@ -1,0 +1,88 @@
+using Google.Protobuf;
+using Quorate.Mvcc.Reading;
+using Quorate.Protocol;
+using Quorate.Protocol.Elections;
+using Quorate.Protocol.Locks;
+using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>Finds the keys that a call has read and written.</summary>
+internal static class Accesses
+{
+    /// <param name="request">A client's request, or what was proposed for it.</param>
+    /// <param name="result">A message or a <see cref="LazyResponse"/>. If it is null, all that was requested is listed.</param>
+    public static Access[] Of(object? request, object? result)
+    {
+        var lazy = result as LazyResponse;
+        object? response = lazy?.Message ?? result;
+        return request switch
+        {
+            PutRequest put => [One(Action.Put, put.Key)],
+            RangeRequest range => [new Access(Action.Read, range.Key, range.RangeEnd)],
+            TxnRequest txn => Of(txn, response as TxnResponse, lazy),
+            DeleteRangeRequest delete => [Of(delete, response as DeleteRangeResponse)],
+            InternalRaftRequest entry => Of(entry.Put ?? entry.Txn ?? entry.DeleteRange ?? (object?)entry.LeaseRevoke, result),
+            LeaseRevokeRequest when response is LeaseRevokeResponse revoked =>
+            [
+                .. revoked.DeletedKeys.Select(key =>
+                    One(Action.Delete, UnsafeByteOperations.UnsafeWrap(key)) with { Deleted = 1 }),
+            ],
+            WatchCreateRequest watch => [new Access(Action.Read, watch.Key, watch.RangeEnd)],
+            LockRequest take => [One(Action.Put, take.Name)],
+            UnlockRequest release => [One(Action.Delete, release.Key)],
+            CampaignRequest campaign => [One(Action.Put, campaign.Name)],
+            LeaderRequest leader => [One(Action.Read, leader.Name)],
+            _ => [],
+        };
+    }
+
+    private static Access One(Action action, ByteString key) => new(action, key, ByteString.Empty);
+
+    private static Access Of(DeleteRangeRequest request, DeleteRangeResponse? response) =>
+        new(Action.Delete, request.Key, request.RangeEnd) { Deleted = int.CreateSaturating(response?.Deleted ?? 0) };
+
+    private static Access[] Of(TxnRequest request, TxnResponse? response, LazyResponse? lazy)
+    {
+        var found = new List<Access>(1);
+        Add(found, request, response, lazy);
+        return found.Count > 0
+            ? [.. found]
+            : [.. request.Compare.Select(compare => new Access(Action.Read, compare.Key, compare.RangeEnd))];
+    }
+
+    private static void Add(List<Access> found, TxnRequest request, TxnResponse? response, LazyResponse? lazy)
+    {
+        IList<RequestOp> operations = response switch
+        {
+            null => [.. request.Success, .. request.Failure],
+            { Succeeded: true } => request.Success,
+            _ => request.Failure,
+        };
+        for (int index = 0; index < operations.Count; index++)
+        {
+            ResponseOp? result = index < response?.Responses.Count ? response.Responses[index] : null;
+            switch (operations[index])
+            {
+                case { RequestPut: { } put }:
+                    AddSized(One(Action.Put, put.Key), put, result?.ResponsePut);
+                    break;
+                case { RequestRange: { } range }:
+                    AddSized(new Access(Action.Read, range.Key, range.RangeEnd), range, result?.ResponseRange);
+                    break;
+                case { RequestDeleteRange: { } delete }:
+                    AddSized(Of(delete, result?.ResponseDeleteRange), delete, result?.ResponseDeleteRange);
+                    break;
+                case { RequestTxn: { } nested }:
+                    Add(found, nested, result?.ResponseTxn, lazy);
+                    break;
+            }
+        }
+
+        void AddSized(Access access, IMessage operation, IMessage? part) => found.Add(access with
+        {
+            RequestBytes = operation.CalculateSize(),
+            ResponseBytes = part is null ? 0 : int.CreateSaturating(lazy?.RowsOf(part)?.Size ?? 0),
+        });
+    }
+}

@@ -1,0 +1,169 @@
+using Quorate.Server.Logging;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>
+/// Writes records as JSON lines on its own thread, so that a stalled output never stalls the member. Records that do not fit into
+/// the queue or cannot be written are counted, and a line in their place says how many they were.
+/// </summary>
+internal sealed class AuditLog : IAsyncDisposable
+{
+    /// <summary>The memory of the records that may wait, in bytes.</summary>
+    public const int MaxWeight = 8 * 1024 * 1024;
+
+    private const int WriteSize = 64 * 1024;
+
+    /// <summary>How long records are collected after a write, so that a busy member makes few system calls.</summary>
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>How long a start or a stop waits for the output, and how soon a failed write is retried.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _lock = new();
+    private readonly ManualResetEventSlim _hasWork = new(false, spinCount: 0);
+    private readonly TaskCompletionSource<Exception?> _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly IAuditOutput _output;
+    private readonly AuditLines _lines;
+    private readonly EtcdLog _log;
+    private readonly TimeProvider _time;
+    private List<FinishedCall> _queue = [];
+    private long _weight;
+    private long _dropped;
+    private long _lost;
+    private bool _isClosing;
+
+    // What no line reports yet. Only the writing thread uses these.
+    private long _unreportedLosses;
+    private bool _isStartReported;
+
+    public AuditLog(IAuditOutput output, string member, EtcdLog log, TimeProvider time)
+    {
+        (_output, _lines, _log, _time) = (output, new AuditLines(member), log, time);
+        new Thread(Run) { IsBackground = true, Name = "audit" }.Start();
+    }
+
+    /// <summary>The number of records that were lost since the start.</summary>
+    public long Lost => Interlocked.Read(ref _lost);
+
+    /// <summary>Returns the error of the first write; null if it has succeeded or is stalled.</summary>
+    public async Task<Exception?> FindErrorAsync()
+    {
+        await ((Task)_opened.Task.WaitAsync(s_patience, _time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return _opened.Task.IsCompleted ? await _opened.Task.ConfigureAwait(false) : null;
+    }
+
+    public void Add(FinishedCall call, int weight)
+    {
+        lock (_lock)
+        {
+            // The weight stays above the maximum until the queue is taken, so all dropped records follow all queued ones.
+            if ((_weight += weight) <= MaxWeight)
+            {
+                _queue.Add(call);
+                _hasWork.Set();
+                return;
+            }
+
+            Interlocked.Increment(ref _lost);
+            if (++_dropped > 1)
+            {
+                return;
+            }
+        }
+
+        _log.Warn("losing audit records", ("error", "the output of --audit-log is stalled or too slow"));
+    }
+
+    /// <summary>Writes the remaining records, unless the output is stalled.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        lock (_lock)
+        {
+            _isClosing = true;
+            _hasWork.Set();
+        }
+
+        await _closed.Task.WaitAsync(s_patience, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void Run()
+    {
+        _opened.SetResult(Write([], 0, out _));
+        List<FinishedCall> batch = [];
+        for (bool isLast = false; !isLast;)
+        {
+            Thread.Sleep(s_pause);
+            _hasWork.Wait(_unreportedLosses > 0 ? s_patience : Timeout.InfiniteTimeSpan);
+            long dropped;
+            lock (_lock)
+            {
+                (batch, _queue, dropped, isLast) = (_queue, batch, _dropped, _isClosing);
+                (_weight, _dropped) = (0, 0);
+                _hasWork.Reset();
+            }
+
+            for (int next = 0, count; next < batch.Count; next += count)
+            {
+                if (Write(batch, next, out count) is { } error)
+                {
+                    CountLoss(count, error);
+                }
+            }
+
+            batch.Clear();
+            if ((_unreportedLosses += dropped) > 0 || isLast)
+            {
+                Write(batch, 0, out _, isLast);
+            }
+        }
+
+        _output.Dispose();
+        _lines.Dispose();
+        _closed.SetResult();
+    }
+
+    private void CountLoss(int count, Exception error)
+    {
+        if (_unreportedLosses == 0)
+        {
+            _log.Warn("losing audit records", ("error", error.Message));
+        }
+
+        _unreportedLosses += count;
+        Interlocked.Add(ref _lost, count);
+    }
+
+    /// <summary>Writes the events that are due, and as many records as suit one write. Returns the error, if any.</summary>
+    private Exception? Write(List<FinishedCall> batch, int first, out int count, bool isLast = false)
+    {
+        _lines.Clear();
+        AddEventIf(!_isStartReported, "started");
+        AddEventIf(_unreportedLosses > 0, "lost", _unreportedLosses);
+        for (count = 0; first + count < batch.Count && _lines.Written.Length < WriteSize; count++)
+        {
+            _lines.Add(batch[first + count]);
+        }
+
+        AddEventIf(isLast, "stopped");
+        try
+        {
+            _output.Write(_lines.Written);
+            (_isStartReported, _unreportedLosses) = (true, 0);
+            return null;
+        }
+        catch (Exception error)
+        {
+            // Whatever is wrong with the output, it must not end the process.
+            return error;
+        }
+    }
+
+    private void AddEventIf(bool isDue, string name, long count = 0)
+    {
+        if (isDue)
+        {
+            _lines.AddEvent(_time.GetUtcNow().UtcDateTime, name, count);
+        }
+    }
+}

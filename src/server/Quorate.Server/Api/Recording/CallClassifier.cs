@@ -1,0 +1,61 @@
+using Grpc.Core;
+using Quorate.Protocol;
+using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>Decides which calls of one method are worth a record.</summary>
+internal sealed class CallClassifier(string method)
+{
+    private readonly CallKinds _intent = method switch
+    {
+        "Put" or "DeleteRange" or "LeaseGrant" or "LeaseRevoke" or "Lock" or "Unlock" or "Campaign" or "Proclaim" or "Resign" =>
+            CallKinds.Write,
+        "Compact" or "Defragment" or "Snapshot" or "MoveLeader" or "Alarm" or "Downgrade" or "LimitSet" or "LimitDelete"
+            or "MemberAdd" or "MemberRemove" or "MemberUpdate" or "MemberPromote" or "AuthEnable" or "AuthDisable"
+            or "UserAdd" or "UserDelete" or "UserChangePassword" or "UserGrantRole" or "UserRevokeRole"
+            or "RoleAdd" or "RoleDelete" or "RoleGrantPermission" or "RoleRevokePermission" => CallKinds.Admin,
+        _ => CallKinds.None,
+    };
+
+    /// <summary>Returns the kinds of a call, except for whether it was slow.</summary>
+    /// <param name="intent">What <see cref="IntentOf"/> has returned.</param>
+    /// <param name="isApplied">Whether its change is known to have taken effect.</param>
+    /// <param name="isProposed">Whether its change may have entered the log.</param>
+    public static CallKinds KindsOf(CallKinds intent, Access[] keys, Status status, bool isApplied, bool isProposed)
+    {
+        if (intent == CallKinds.None)
+        {
+            return status.StatusCode != StatusCode.OK && IsRefusal(status) ? CallKinds.Failed : CallKinds.None;
+        }
+
+        CallKinds failure = status.StatusCode == StatusCode.OK ? CallKinds.None : CallKinds.Failed;
+        if (failure == CallKinds.None || isApplied)
+        {
+            return failure | (Array.Exists(keys, static each => each.Deleted > 0) ? CallKinds.Delete : intent);
+        }
+
+        // A change can take effect after its caller has stopped waiting for it.
+        if ((isProposed || intent == CallKinds.Admin)
+            && status.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unavailable)
+        {
+            return failure | (Array.Exists(keys, static each => each.Action == Action.Delete) ? CallKinds.Delete : intent);
+        }
+
+        return failure;
+    }
+
+    /// <summary>Returns whether a call is a write, an administrative call, or neither.</summary>
+    public CallKinds IntentOf(object? request, Access[] keys) => request switch
+    {
+        TxnRequest when Array.Exists(keys, static each => each.Action != Action.Read) => CallKinds.Write,
+        AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => CallKinds.None,
+        DowngradeRequest { Action: DowngradeRequest.Types.DowngradeAction.Validate } => CallKinds.None,
+        _ => _intent,
+    };
+
+    private static bool IsRefusal(Status status) =>
+        status.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.ResourceExhausted
+        || EtcdErrors.KindOf(status.Detail) is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied
+            or EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision or EtcdErrorKind.AuthenticationFailed;
+}

@@ -1,0 +1,15 @@
+using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>The reasons to keep a record: a set of <see cref="Kind"/>.</summary>
+[Flags]
+internal enum CallKinds
+{
+    None = 0,
+    Write = 1 << Kind.Write,
+    Delete = 1 << Kind.Delete,
+    Admin = 1 << Kind.Admin,
+    Failed = 1 << Kind.Failed,
+    Slow = 1 << Kind.Slow,
+}

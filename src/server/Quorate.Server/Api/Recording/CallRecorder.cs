@@ -1,0 +1,90 @@
+using Quorate.Fairness;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>
+/// Where a member's records go: the load, the recent calls and the audit log. It never waits for I/O, and is thread-safe.
+/// </summary>
+internal sealed class CallRecorder
+{
+    /// <summary>A call that has changed more keys gets several records.</summary>
+    private const int KeysPerRecord = 256;
+
+    /// <summary>The number of keys that are kept of a call that has changed none.</summary>
+    private const int UnchangedKeys = 16;
+
+    private readonly IMember _member;
+    private readonly AuditLog? _audit;
+
+    public CallRecorder(IMember member, AuditLog? audit)
+    {
+        (_member, _audit) = (member, audit);
+        Load = new LoadMeter(member.Options.Time);
+        Recent = new RecentCalls(member.Options.Time);
+        member.ObserveExpiries(KeepExpiry);
+    }
+
+    public LoadMeter Load { get; }
+
+    public RecentCalls Recent { get; }
+
+    /// <summary>Keeps a record if it is of any kind, and writes it to the audit log unless it was only slow.</summary>
+    public void Keep(FinishedCall call)
+    {
+        if (call.Kinds == CallKinds.None)
+        {
+            return;
+        }
+
+        call.Time = _member.Options.Time.GetUtcNow().UtcDateTime;
+        if (call.Keys.Length <= UnchangedKeys)
+        {
+            Store(call);
+        }
+        else if ((call.Kinds & (CallKinds.Write | CallKinds.Delete)) == 0)
+        {
+            Store(call with { Keys = call.Keys[..UnchangedKeys], OmittedKeys = call.Keys.Length - UnchangedKeys });
+        }
+        else
+        {
+            foreach (Access[] keys in call.Keys.Chunk(KeysPerRecord))
+            {
+                Store(call with { Keys = keys, OmittedKeys = call.Keys.Length - keys.Length });
+            }
+        }
+    }
+
+    /// <summary>Records a watch that was refused on a stream that stays open.</summary>
+    public void KeepRefusal(Caller caller, WatchCreateRequest request, EtcdException error) =>
+        Keep(new FinishedCall(caller, "Watch", Accesses.Of(request, null))
+        {
+            Kinds = CallKinds.Failed,
+            Outcome = error.Code,
+            Error = Subjects.Truncate(error.Message),
+        });
+
+    private void KeepExpiry(LeaseRevokeRequest request, LeaseRevokeResponse response) =>
+        Keep(new FinishedCall(Caller.None, "LeaseExpire", Accesses.Of(request, response))
+        {
+            Kinds = response.DeletedKeys.Count > 0 ? CallKinds.Delete : CallKinds.Write,
+            Subject = Subjects.Of(request, response, _member.Auth),
+            Revision = response.Header.Revision,
+        });
+
+    private void Store(FinishedCall call)
+    {
+        foreach (ref Access access in call.Keys.AsSpan())
+        {
+            access = access.Truncate();
+        }
+
+        int weight = call.Weigh();
+        Recent.Add(call, weight);
+        if (call.Kinds != CallKinds.Slow)
+        {
+            _audit?.Add(call, weight);
+        }
+    }
+}

@@ -1,0 +1,79 @@
+using Grpc.Core;
+using Quorate.Fairness;
+using Quorate.Protocol.Observing;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>
+/// The record of a call; <see cref="CallRecord"/> describes its parts. It refers to no request or response, so it keeps no
+/// value, password or token alive. It does not change once the <see cref="CallRecorder"/> has passed it on.
+/// </summary>
+internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
+{
+    public CallKinds Kinds { get; init; }
+
+    /// <summary>Whether the call has changed something, or has tried to.</summary>
+    public bool IsWrite { get; init; }
+
+    public DateTime Time { get; set; }
+
+    public int OmittedKeys { get; init; }
+
+    public string Subject { get; init; } = "";
+
+    public long Revision { get; init; }
+
+    public StatusCode Outcome { get; init; }
+
+    public string Error { get; init; } = "";
+
+    public long RequestBytes { get; init; }
+
+    public long ResponseBytes { get; init; }
+
+    public TimeSpan Duration { get; init; }
+
+    public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) Phases { get; init; }
+
+    /// <summary>Estimates the memory that the record keeps alive, in bytes.</summary>
+    public int Weigh()
+    {
+        int bytes = 200 + (2 * (Caller.User.Length + Subject.Length + Error.Length));
+        foreach (ref readonly Access access in Keys.AsSpan())
+        {
+            bytes += 96 + access.Key.Length + access.End.Length;
+        }
+
+        return bytes;
+    }
+
+    public CallRecord ToMessage(ulong member) => new()
+    {
+        TimeUnixMs = new DateTimeOffset(Time).ToUnixTimeMilliseconds(),
+        MemberId = member,
+        User = Subjects.Truncate(Caller.User),
+        Address = Caller.Address,
+        Method = Method,
+        Keys =
+        {
+            Keys.Select(each => new KeyAccess
+            {
+                Action = each.Action, Key = each.Key, RangeEnd = each.End, Deleted = each.Deleted, IsTruncated = each.IsTruncated,
+            }),
+        },
+        OmittedKeys = OmittedKeys,
+        Subject = Subject,
+        Revision = Revision,
+        Outcome = Outcome.ToString(),
+        Error = Error,
+        RequestBytes = RequestBytes,
+        ResponseBytes = ResponseBytes,
+        DurationUs = (long)Duration.TotalMicroseconds,
+        QueueUs = (long)Phases.Queue.TotalMicroseconds,
+        CommitUs = (long)Phases.Commit.TotalMicroseconds,
+        ApplyUs = (long)Phases.Apply.TotalMicroseconds,
+        Kinds = { Enum.GetValues<CallRecord.Types.Kind>().Where(Is) },
+    };
+
+    public bool Is(CallRecord.Types.Kind kind) => ((int)Kinds & (1 << (int)kind)) != 0;
+}

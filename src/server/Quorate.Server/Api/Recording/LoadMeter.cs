@@ -1,0 +1,140 @@
+using System.Collections.Concurrent;
+using Quorate.Fairness;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Watching;
+using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>Counts a member's load by caller and by prefix, in slices of five seconds. It is thread-safe.</summary>
+internal sealed class LoadMeter(TimeProvider time)
+{
+    /// <summary>The rows of all past slices. With many callers and prefixes, they cover less than an hour.</summary>
+    public const int MaxRows = 32 * 1024;
+
+    public static readonly TimeSpan MaxWindow = TimeSpan.FromHours(1);
+
+    private const int SliceSeconds = 5;
+
+    private readonly Lock _lock = new();
+    private readonly long _started = time.GetTimestamp();
+    private readonly long _sliceLength = SliceSeconds * time.TimestampFrequency;
+    private readonly Queue<Slice> _past = new();
+    private readonly ConcurrentDictionary<WatchStream, Func<Caller>> _streams = new();
+    private Trees _current = new();
+
+    /// <summary>The number of the current slice, and that of the first one after those that were discarded.</summary>
+    private (long Current, long First) _numbers;
+    private int _rows;
+
+    public void Add(FinishedCall call, TimeSpan duration)
+    {
+        var load = new LoadSum(Calls: 1, call.IsWrite ? 1 : 0, call.Outcome == default ? 0 : 1, call.RequestBytes,
+            call.ResponseBytes, duration.Ticks);
+        if (call.Keys is [var only])
+        {
+            Add(call.Caller, call.Method, only.Scope, load);
+            return;
+        }
+
+        lock (_lock)
+        {
+            Advance();
+            _current.AddCaller(call.Caller, call.Method, call.Keys is [var first, ..] ? first.Scope : [], load);
+            foreach (ref readonly Access access in call.Keys.AsSpan())
+            {
+                _current.AddPrefix(access.Scope, new LoadSum(Calls: 1, access.Action == Action.Read ? 0 : 1, load.Errors,
+                    access.RequestBytes, access.ResponseBytes, load.Ticks / call.Keys.Length));
+            }
+        }
+    }
+
+    /// <summary>Counts load on the keys that begin with <paramref name="scope"/>.</summary>
+    public void Add(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load)
+    {
+        lock (_lock)
+        {
+            Advance();
+            _current.AddCaller(caller, method, scope, load);
+            _current.AddPrefix(scope, load);
+        }
+    }
+
+    /// <summary>Counts load that is about no key.</summary>
+    public void Add(Caller caller, string method, in LoadSum load)
+    {
+        lock (_lock)
+        {
+            Advance();
+            _current.AddCaller(caller, method, [], load);
+        }
+    }
+
+    /// <summary>Counts the watchers of a stream in all reports until it is forgotten.</summary>
+    public void Track(WatchStream stream, Func<Caller> caller) => _streams[stream] = caller;
+
+    public void Forget(WatchStream stream) => _streams.TryRemove(stream, out _);
+
+    /// <summary>Sums the slices that the window touches, and the present watchers.</summary>
+    public LoadReport Report(TimeSpan window)
+    {
+        var watchers = new Trees();
+        foreach ((WatchStream stream, Func<Caller> caller) in _streams)
+        {
+            foreach ((_, KeyRange range) in stream.Ranges())
+            {
+                watchers.AddCaller(caller(), "Watch", Access.ScopeOf(range.Start, range.End), new LoadSum(Watchers: 1));
+                watchers.AddPrefix(Access.ScopeOf(range.Start, range.End), new LoadSum(Watchers: 1));
+            }
+        }
+
+        List<Slice> slices = [watchers.ToSlice(0)];
+        long first;
+        lock (_lock)
+        {
+            Advance();
+            first = Math.Max(_numbers.First, (long)(time.GetElapsedTime(_started) - window).TotalSeconds / SliceSeconds);
+            slices.AddRange(_past.Where(slice => slice.Number >= first).Append(_current.ToSlice(_numbers.Current)));
+        }
+
+        return new LoadReport(time.GetElapsedTime(_started + (first * _sliceLength)), slices.SelectMany(slice => slice.Callers),
+            slices.SelectMany(slice => slice.Prefixes));
+    }
+
+    private void Advance()
+    {
+        long elapsed = time.GetTimestamp() - _started;
+        if (elapsed < (_numbers.Current + 1) * _sliceLength)
+        {
+            return;
+        }
+
+        Slice ended = _current.ToSlice(_numbers.Current);
+        _past.Enqueue(ended);
+        (_current, _numbers.Current, _rows) = (new Trees(), elapsed / _sliceLength, _rows + ended.Rows);
+        while (_rows > MaxRows || _past.Count > MaxWindow.TotalSeconds / SliceSeconds)
+        {
+            Slice oldest = _past.Dequeue();
+            (_numbers.First, _rows) = (oldest.Number + 1, _rows - oldest.Rows);
+        }
+    }
+
+    private sealed record Slice(long Number, LoadRow[] Callers, LoadRow[] Prefixes)
+    {
+        public int Rows => Callers.Length + Prefixes.Length;
+    }
+
+    private sealed class Trees
+    {
+        private readonly LoadTree _callers = new(LoadPaths.ParentOfCaller);
+        private readonly LoadTree _prefixes = new(LoadPaths.ParentOfFolder);
+        private readonly byte[] _space = new byte[LoadPaths.MaxCallerPath];
+
+        public void AddCaller(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load) =>
+            _callers.Add(LoadPaths.OfCaller(_space, caller, method, scope), load);
+
+        public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadPaths.FolderOf(scope), load);
+
+        public Slice ToSlice(long number) => new(number, _callers.ToRows(), _prefixes.ToRows());
+    }
+}

@@ -1,0 +1,77 @@
+using System.Text;
+using System.Text.Unicode;
+using Quorate.Fairness;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>
+/// The paths of the two load trees. A prefix path is the folder of a key. A caller path has three levels: the user, the host,
+/// and the method with the key's top folder.
+/// </summary>
+internal static class LoadPaths
+{
+    /// <summary>In bytes.</summary>
+    public const int MaxCallerPath = 4 * (MaxPart + 1);
+
+    private const int MaxPart = 128;
+
+    /// <summary>Ends each text of a caller path. It does not occur in UTF-8.</summary>
+    private const byte End = 0xff;
+
+    /// <summary>Returns the first levels of a key's folder. A slash at the beginning is no level.</summary>
+    public static ReadOnlySpan<byte> FolderOf(ReadOnlySpan<byte> key, int levels = 6)
+    {
+        key = key[..Math.Min(key.Length, MaxPart)];
+        int length = key is [(byte)'/', ..] ? 1 : 0;
+        for (; levels > 0 && key[length..].IndexOf((byte)'/') is >= 0 and int slash; levels--)
+        {
+            length += slash + 1;
+        }
+
+        return key[..length];
+    }
+
+    public static ReadOnlySpan<byte> ParentOfFolder(ReadOnlySpan<byte> folder) =>
+        folder[..(folder[..^1].LastIndexOf((byte)'/') + 1)];
+
+    public static ReadOnlySpan<byte> OfCaller(Span<byte> space, Caller caller, string method, ReadOnlySpan<byte> key)
+    {
+        int length = 0;
+        foreach (string text in (ReadOnlySpan<string>)[caller.User, caller.Host, method])
+        {
+            Utf8.FromUtf16(text, space.Slice(length, MaxPart), out _, out int written);
+            space[length + written] = End;
+            length += written + 1;
+        }
+
+        ReadOnlySpan<byte> folder = FolderOf(key, levels: 2);
+        folder.CopyTo(space[length..]);
+        return space[..(length + folder.Length)];
+    }
+
+    public static ReadOnlySpan<byte> ParentOfCaller(ReadOnlySpan<byte> path)
+    {
+        int user = path.IndexOf(End) + 1;
+        if (user == path.Length)
+        {
+            return [];
+        }
+
+        int host = user + path[user..].IndexOf(End) + 1;
+        return path[..(host == path.Length ? user : host)];
+    }
+
+    /// <summary>Returns the parts of a caller path; null for the levels that it does not have.</summary>
+    public static (string? User, string? Host, string? Method, byte[] Folder) Split(ReadOnlySpan<byte> path)
+    {
+        return (Next(ref path), Next(ref path), Next(ref path), path.ToArray());
+
+        static string? Next(ref ReadOnlySpan<byte> rest)
+        {
+            int end = rest.IndexOf(End);
+            string? text = end < 0 ? null : Encoding.UTF8.GetString(rest[..end]);
+            rest = rest[(end + 1)..];
+            return text;
+        }
+    }
+}

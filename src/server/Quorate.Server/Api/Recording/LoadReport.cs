@@ -1,0 +1,79 @@
+using Google.Protobuf;
+using Quorate.Mvcc.Backing;
+using Quorate.Protocol.Observing;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>A member's load during some time.</summary>
+internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers, IEnumerable<LoadRow> prefixes)
+{
+    private const int MaxListed = 2048;
+    private const int MaxMethods = 16;
+
+    /// <summary>Returns the load of each prefix without that of the longer ones that are listed.</summary>
+    public IEnumerable<LoadRow> OwnLoadOfPrefixes()
+    {
+        LoadRow[] rows = Largest(prefixes);
+        Dictionary<byte[], LoadSum> own = rows.ToDictionary(row => row.Path, row => row.Sum, ByteOrder.Instance);
+        foreach (LoadRow row in rows.Where(row => row.Path.Length > 0))
+        {
+            own[LoadPaths.ParentOfFolder(row.Path).ToArray()] -= row.Sum;
+        }
+
+        return own.Where(each => each.Value.Calls > 0).Select(each => new LoadRow(each.Key, each.Value));
+    }
+
+    /// <param name="reader">The user who may see only its own load; null for all.</param>
+    public CallLoadResponse ToMessage(string? reader)
+    {
+        LoadRow[] rows = Largest(reader is null ? callers : callers.Where(row => LoadPaths.Split(row.Path).User == reader));
+        var response = new CallLoadResponse
+        {
+            DurationMs = Math.Max(1, (long)duration.TotalMilliseconds),
+            Total = rows.FirstOrDefault().Sum.ToMessage(),
+            IsOwnOnly = reader is not null,
+        };
+        ILookup<byte[], LoadRow> children = rows.Where(row => row.Path.Length > 0)
+            .ToLookup(row => LoadPaths.ParentOfCaller(row.Path).ToArray(), ByteOrder.Instance);
+        foreach (LoadRow user in children[[]])
+        {
+            response.Callers.Add(children[user.Path].Select(host => CallerOf(host, children[host.Path])));
+            if (children[user.Path].Aggregate(user.Sum, (sum, host) => sum - host.Sum) is var rest && rest != default)
+            {
+                response.Callers.Add(CallerOf(user with { Sum = rest }, []));
+            }
+        }
+
+        response.Prefixes.Add(Largest(reader is null ? prefixes : [])
+            .Select(row => new PrefixLoad { Prefix = ByteString.CopyFrom(row.Path), Load = row.Sum.ToMessage() }));
+        return response;
+    }
+
+    /// <summary>Sums the rows of each path, and returns the largest. Each comes after its ancestors.</summary>
+    private static LoadRow[] Largest(IEnumerable<LoadRow> rows)
+    {
+        Dictionary<byte[], LoadSum> sums = new(ByteOrder.Instance);
+        foreach (LoadRow row in rows)
+        {
+            sums[row.Path] = sums.GetValueOrDefault(row.Path) + row.Sum;
+        }
+
+        LoadSum total = sums.Count == 0 ? default : sums.MinBy(each => each.Key.Length).Value;
+        return [.. sums.Select(each => new LoadRow(each.Key, each.Value))
+            .OrderByDescending(row => row.Sum.ShareOf(total)).ThenBy(row => row.Path.Length).Take(MaxListed)];
+    }
+
+    private static CallerLoad CallerOf(LoadRow row, IEnumerable<LoadRow> methods)
+    {
+        (string? user, string? host, _, _) = LoadPaths.Split(row.Path);
+        var caller = new CallerLoad { User = user, Host = host ?? "*", Load = row.Sum.ToMessage() };
+        foreach (LoadRow part in methods.Take(MaxMethods))
+        {
+            (_, _, string? method, byte[] folder) = LoadPaths.Split(part.Path);
+            caller.Methods.Add(
+                new MethodLoad { Method = method, Prefix = ByteString.CopyFrom(folder), Load = part.Sum.ToMessage() });
+        }
+
+        return caller;
+    }
+}

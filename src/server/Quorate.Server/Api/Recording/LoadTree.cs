@@ -1,0 +1,98 @@
+using Quorate.Mvcc.Backing;
+
+namespace Quorate.Server.Api.Recording;
+
+/// <summary>
+/// Sums load by path, and by each ancestor of the path, in bounded memory. It uses lossy counting (Manku and Motwani, 2002): when
+/// the tree is full, it forgets the paths that have had a negligible share of the load since they were added. So a sum is never
+/// too high, and is too low by at most that share of the total. It is not thread-safe.
+/// </summary>
+/// <param name="parentOf">Returns a shorter beginning of a path. The empty path is the root.</param>
+internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> parentOf)
+{
+    public const int MaxPaths = 4096;
+
+    private const double Negligible = 1.0 / 512;
+
+    private readonly Dictionary<byte[], Node> _nodes = new(ByteOrder.Instance);
+    private readonly Node _root = new([], null, default);
+    private Node? _latest;
+
+    public int Count => _nodes.Count;
+
+    public void Add(ReadOnlySpan<byte> path, in LoadSum load)
+    {
+        if (_latest is null || !path.SequenceEqual(_latest.Path))
+        {
+            if (_nodes.Count >= MaxPaths)
+            {
+                Prune();
+            }
+
+            _latest = Find(path);
+        }
+
+        for (Node? node = _latest; node is not null; node = node.Parent)
+        {
+            node.Sum += load;
+        }
+    }
+
+    /// <summary>Returns the sums, beginning with the root. Of many paths, it leaves out the smallest.</summary>
+    public LoadRow[] ToRows() =>
+    [
+        new([], _root.Sum),
+        .. _nodes.Values.Where(node => _nodes.Count <= MaxPaths / 8 || node.Sum.ShareOf(_root.Sum) > Negligible / 4)
+            .Select(node => new LoadRow(node.Path, node.Sum)),
+    ];
+
+    private Node Find(ReadOnlySpan<byte> path)
+    {
+        if (path.IsEmpty)
+        {
+            return _root;
+        }
+
+        if (!_nodes.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(path, out Node? node))
+        {
+            node = new Node(path.ToArray(), Find(parentOf(path)), _root.Sum);
+            _nodes.Add(node.Path, node);
+        }
+
+        return node;
+    }
+
+    /// <summary>Frees a quarter of the tree. Only very deep and various paths need a second round, with a larger share.</summary>
+    private void Prune()
+    {
+        for (double share = Negligible; _nodes.Count > MaxPaths * 3 / 4; share *= 2)
+        {
+            foreach (Node node in _nodes.Values.Where(each => each.Sum.ShareOf(_root.Sum - each.TotalBefore) > share))
+            {
+                for (Node? kept = node; kept is { IsKept: false }; kept = kept.Parent)
+                {
+                    kept.IsKept = true;
+                }
+            }
+
+            foreach (Node node in _nodes.Values)
+            {
+                if (!node.IsKept)
+                {
+                    _nodes.Remove(node.Path);
+                }
+
+                node.IsKept = false;
+            }
+        }
+    }
+
+    private sealed class Node(byte[] path, Node? parent, LoadSum totalBefore)
+    {
+        public readonly byte[] Path = path;
+        public readonly Node? Parent = parent;
+        public readonly LoadSum TotalBefore = totalBefore;
+        public LoadSum Sum;
+        public bool IsKept;
+    }
+}
