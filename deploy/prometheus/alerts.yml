@@ -7,16 +7,18 @@ groups:
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: 'etcd member {{ $labels.instance }} does not answer'
+          runbook: docs/operations/runbooks/member-down.md
+          summary: 'etcd member {{ $labels.instance }} does not respond'
           description: 'Look at its service and its log. The cluster continues while more than half of its voters run.'
 
-      # The other critical alerts need a member that answers.
+      # The other critical alerts need a member that responds.
       - alert: EtcdAllMembersDown
         expr: max by (job) (up{job="etcd"}) == 0 or absent(up{job="etcd"})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'No member of etcd cluster {{ $labels.job }} answers'
+          runbook: docs/operations/runbooks/member-down.md
+          summary: 'No member of etcd cluster {{ $labels.job }} responds'
           description: 'All members are down, or Prometheus does not find or reach them. Look at their services and their logs.'
 
       - alert: EtcdQuorumAtRisk
@@ -24,6 +26,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/member-down.md
           summary: 'etcd cluster {{ $labels.job }} cannot lose another member'
           description: 'If one more fails, nothing can be written any more.'
 
@@ -32,6 +35,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/member-down.md
           summary: 'The members of etcd cluster {{ $labels.job }} say that it cannot lose another one'
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
@@ -40,6 +44,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/needs-attention.md
           summary: 'etcd cluster {{ $labels.job }} needs attention: {{ $labels.kind }}'
           description: '"etcdctl member status" names the member and the command.'
 
@@ -51,7 +56,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Certificate {{ $labels.subject }} of {{ $labels.instance }} ends at {{ $value | humanizeTimestamp }}'
+          runbook: docs/operations/runbooks/expiring-certificate.md
+          summary: 'Certificate {{ $labels.subject }} of {{ $labels.instance }} expires at {{ $value | humanizeTimestamp }}'
           description: '"etcdctl member status" names the file, and says how to renew it.'
 
       - alert: EtcdCertificateUnusable
@@ -59,6 +65,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/expiring-certificate.md
           summary: 'New TLS connections fail in etcd cluster {{ $labels.job }}: {{ $labels.kind }}'
           description: 'Open connections still work, so replace the certificate or the secret before you restart anything.'
 
@@ -67,14 +74,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'etcd member {{ $labels.instance }} knows no leader'
-          description: 'It answers no writes and no linearizable reads. Look at the network between the members.'
+          runbook: docs/operations/runbooks/lost-quorum.md
+          summary: 'etcd member {{ $labels.instance }} has no leader'
+          description: 'It serves no writes and no linearizable reads. Look at the network between the members.'
 
       - alert: EtcdMemberStalled
         expr: quorate_stalled_since_seconds{job="etcd"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'etcd member {{ $labels.instance }} is stalled: {{ $labels.part }}'
           description: '"disk": its disk hangs. "log_output": nobody reads its log. "progress": restart it.'
 
@@ -83,6 +92,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/overload.md
           summary: 'A client of etcd member {{ $labels.instance }} receives a snapshot or a response slowly'
           description: 'The member keeps an old state of its database until the client is done.'
 
@@ -90,6 +100,7 @@ groups:
         expr: quorate_diverged{job="etcd"} == 1
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/diverged-member.md
           summary: 'The keys of etcd member {{ $labels.instance }} differ from those of a majority'
           description: 'It serves no clients. Its log says since which revision. Stop it, keep a copy of its data directory, and run etcdctl member replace.'
 
@@ -97,14 +108,16 @@ groups:
         expr: quorate_divergence_differing_peers{job="etcd"} > 0
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/diverged-member.md
           summary: 'The keys of etcd member {{ $labels.instance }} differ from those of a peer'
-          description: 'Both keep serving, so answers depend on the member. etcdctl endpoint status names the peer and the revision.'
+          description: 'Both keep serving, so responses depend on the member. etcdctl endpoint status names the peer and the revision.'
 
       - alert: EtcdLeaderChangesOften
         expr: increase(etcd_server_leader_changes_seen_total{job="etcd"}[15m]) >= 4
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'etcd member {{ $labels.instance }} saw {{ $value | humanize }} leaders in 15 minutes'
           description: 'Slow disks, a network that loses packets or a host without CPU time do this.'
 
@@ -113,6 +126,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'etcd member {{ $labels.instance }} loses proposals'
           description: 'Writes time out or are refused during elections.'
 
@@ -121,6 +135,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'etcd member {{ $labels.instance }} is {{ $value | humanize }} entries behind'
           description: 'At 5000 it refuses writes.'
 
@@ -129,6 +144,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'Syncing the log of etcd member {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
           description: 'Every write waits for it. Give the log a disk of its own (--wal-dir), or a faster one.'
 
@@ -137,6 +153,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
           summary: 'Committing the database of etcd member {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
 
       - alert: EtcdPeerSlow
@@ -144,15 +161,17 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: 'From etcd member {{ $labels.instance }} to {{ $labels.To }} and back takes {{ $value | humanizeDuration }}'
+          runbook: docs/operations/runbooks/slow-writes.md
+          summary: 'The round trip from etcd member {{ $labels.instance }} to {{ $labels.To }} takes {{ $value | humanizeDuration }}'
 
       - alert: EtcdSpaceLow
         expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / etcd_server_quota_backend_bytes{job="etcd"} > 0.8 and etcd_server_quota_backend_bytes{job="etcd"} > 0
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/full-database.md
           summary: 'The database of etcd member {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota'
-          description: 'When it is full, only reads and deletions continue. Compact the history, or raise --quota-backend-bytes on all members.'
+          description: 'When it is full, only reads and deletions continue. Compact the revision history, or raise --quota-backend-bytes on all members.'
 
       - alert: EtcdMemoryShort
         expr: >-
@@ -161,6 +180,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/overload.md
           summary: 'etcd member {{ $labels.instance }} is short of memory for its clients'
           description: 'Calls wait, and new streams may soon be refused. Give the member more memory, or raise --memory-bytes.'
 
@@ -169,8 +189,9 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/full-disk.md
           summary: 'The disk of etcd member {{ $labels.instance }} has only {{ $value | humanize1024 }}B free'
-          description: 'When it is full, writes stop, or this member does. Free some space, or compact the history.'
+          description: 'When it is full, writes stop, or this member does. Free some space, or compact the revision history.'
 
       - alert: EtcdRequestsFail
         expr: >-
@@ -179,6 +200,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/overload.md
           summary: '{{ $value | humanizePercentage }} of the calls {{ $labels.grpc_method }} at etcd member {{ $labels.instance }} fail'
 
       - alert: EtcdFileDescriptorsLow
@@ -186,4 +208,5 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/overload.md
           summary: 'etcd member {{ $labels.instance }} has {{ $value | humanizePercentage }} of its file descriptors open'

@@ -7,7 +7,8 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: 'The etcd backup does not answer'
+          runbook: docs/operations/runbooks/failing-backup.md
+          summary: 'The etcd backup does not respond'
           description: 'Look at its service and its log. Changes that the cluster compacts before it is back cannot be restored.'
 
       # The metric is 0 until the first snapshot is saved, so a backup that has never worked fires too.
@@ -16,6 +17,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/failing-backup.md
           summary: 'etcd backup {{ $labels.instance }} saves no changes'
           description: 'A restore would lose the latest writes. Its log says whether the cluster or the storage is at fault.'
 
@@ -23,8 +25,9 @@ groups:
         expr: quorate_backup_unexpected_history{job="etcd-backup"} == 1
         labels: {severity: critical}
         annotations:
+          runbook: docs/operations/runbooks/failing-backup.md
           summary: 'The cluster of etcd backup {{ $labels.instance }} has lost its data, or was replaced'
-          description: 'Restore the earlier history of "etcdutl backup list". If the change was intended, run "etcdutl backup accept".'
+          description: 'Restore the earlier series in "etcdutl backup list". If the change was intended, run "etcdutl backup accept".'
 
       # Twice the default of --base-interval.
       - alert: EtcdBackupSnapshotOld
@@ -32,6 +35,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/failing-backup.md
           summary: 'etcd backup {{ $labels.instance }} has taken no snapshot for two days'
           description: 'A restore takes longer each day, and old files cannot be deleted. Its log has the reason.'
 
@@ -40,8 +44,9 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
+          runbook: docs/operations/runbooks/failing-backup.md
           summary: 'etcd backup {{ $labels.instance }} keeps failing: {{ $labels.of }}'
-          description: 'It tries again after each failure. Its log has the reasons.'
+          description: 'It retries after each failure. Its log has the reasons.'
 
       # After a restart, the counter has risen before it is first scraped.
       - alert: EtcdBackupHasGap
@@ -50,5 +55,6 @@ groups:
           or (quorate_backup_new_histories_total{job="etcd-backup"} > 0 and time() - process_start_time_seconds{job="etcd-backup"} < 3600)
         labels: {severity: warning}
         annotations:
-          summary: 'etcd backup {{ $labels.instance }} could not continue, and has begun again'
+          runbook: docs/operations/runbooks/failing-backup.md
+          summary: 'etcd backup {{ $labels.instance }} could not continue, and has started a new series'
           description: 'Some moments cannot be restored. "etcdutl backup list" shows which can.'

@@ -20,7 +20,7 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
     private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
         + "certificates and listen URLs. Only a member that keeps its data directory may keep its --wal-dir: leave it out for "
         + "the others.\nA service such as that of the Debian package reads its configuration file instead of these flags: "
-        + "for it, follow \"A lost quorum\" in docs/operations/operating.md.";
+        + "for it, follow docs/operations/runbooks/lost-quorum.md.";
 
     /// <summary>Returns a path at which nothing exists here, with a number at its end if necessary.</summary>
     public static string Unused(string path) =>

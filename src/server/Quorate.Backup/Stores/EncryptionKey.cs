@@ -4,7 +4,7 @@ using System.Text.Unicode;
 
 namespace Quorate.Backup.Stores;
 
-/// <summary>The secret of a key file, and what is derived from it. The format is described in docs/operations/backups.md.</summary>
+/// <summary>The secret of a key file, and what is derived from it. See docs/reference/backup-format.md.</summary>
 internal sealed class EncryptionKey
 {
     public const int IdLength = 8;

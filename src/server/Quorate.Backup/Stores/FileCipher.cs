@@ -5,7 +5,7 @@ namespace Quorate.Backup.Stores;
 
 /// <summary>
 /// The format of an encrypted file: a header, then chunks in AES-256-GCM. A chunk's nonce holds its number and whether it is
-/// the last one (the STREAM construction), so chunks cannot be moved or left out. It is described in docs/operations/backups.md.
+/// the last one (the STREAM construction), so chunks cannot be moved or left out. See docs/reference/backup-format.md.
 /// </summary>
 internal sealed class FileCipher(EncryptionKey key, ReadOnlySpan<byte> header, string name) : IDisposable
 {

@@ -13,7 +13,7 @@ namespace Quorate.Replication.Upkeep;
 internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, Applier applier)
 {
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
-        + "\"Change addresses\" in docs/operations/operating.md";
+        + "\"Change addresses\" in docs/operations/members.md";
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 

@@ -55,11 +55,12 @@ public sealed class PatroniTests
 
     private static async Task RestoreAsync(TestCluster cluster, ManualShell shell)
     {
-        await shell.RunAsync(ManualShell.Blocks("operating.md", "Backup").Single());
+        await shell.RunAsync(ManualShell.Block("backups.md", "Take a snapshot"));
+        string restore = ManualShell.Block("restore.md", "From a snapshot", "package");
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         foreach (ClusterMember member in cluster.Members)
         {
-            await shell.RunAsync(ManualShell.For(member, ManualShell.Blocks("operating.md", "Restore")[0]));
+            await shell.RunAsync($"{restore} {ManualShell.RestoreFlags(member)}");
             shell.PutInPlace("restored", member);
         }
 

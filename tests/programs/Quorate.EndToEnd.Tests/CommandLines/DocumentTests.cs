@@ -22,11 +22,11 @@ public sealed partial class DocumentTests : IAsyncDisposable
 
     [Theory]
     [Interop]
-    [InlineData("docs/operations/configuring.md", 3)]
-    public async Task The_commands_in_the_documentation_work_as_written(string page, int count)
+    [InlineData("securing.md", "Use your own certificates", 3)]
+    public async Task The_commands_in_the_documentation_work_as_written(string page, string heading, int count)
     {
         Needs.Require(File.Exists("/usr/bin/openssl"), "openssl is not at hand");
-        string[] blocks = [.. BlocksOf(await File.ReadAllTextAsync(OperatorFilesTests.InRepository(page))).Select(block =>
+        string[] blocks = [.. ManualShell.Blocks(page, heading).Select(block =>
             block.Replace("127.0.0.1", _host.Address, StringComparison.Ordinal))];
         Assert.Equal(count, blocks.Length);
         var environment = new Dictionary<string, string>

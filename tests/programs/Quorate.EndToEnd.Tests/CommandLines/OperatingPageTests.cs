@@ -7,15 +7,12 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of each section of docs/operations/operating.md against a cluster that has the problem described in that section. The
-/// test changes only the addresses. The commands for the Debian package are tested by .ci/installed instead.
+/// Runs the commands in docs/operations against a cluster that has the problem that their section describes. The tests change
+/// only addresses and paths. The commands for the Debian package are tested by .ci/installed instead.
 /// </summary>
 [Long]
 public sealed partial class OperatingPageTests : IDisposable
 {
-    private const string LostQuorum = "A lost quorum\n";
-    private const string ChangeAddresses = "Change addresses\n";
-
     /// <summary>
     /// The hosts for new or relocated members. The test substitutes their addresses for 10.0.0.4, 10.0.0.5 and so on in the
     /// operating guide's commands.
@@ -30,33 +27,33 @@ public sealed partial class OperatingPageTests : IDisposable
     [Fact]
     public async Task The_commands_in_each_section_of_the_operating_guide_have_the_documented_effect()
     {
-        string[] blocks = [.. (await SectionsAsync())
-            .Where(section => !section.StartsWith(LostQuorum, StringComparison.Ordinal)
-                && !section.StartsWith(ChangeAddresses, StringComparison.Ordinal))
-            .SelectMany(DocumentTests.BlocksOf)];
-        Assert.Equal(9, blocks.Length);
         await using TestCluster cluster = _cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
 
-        string output = await TypeAsync(blocks[0]);
+        string output = await TypeAsync(ManualShell.Block("monitoring.md", "Check the cluster"));
         Assert.Equal(3, Count(output, "is healthy"));
 
-        Assert.Contains("TOTAL KEYS", await TypeAsync(blocks[1]), StringComparison.Ordinal);
+        output = await TypeAsync(ManualShell.Block("backups.md", "Take a snapshot"));
+        Assert.Contains("TOTAL KEYS", output, StringComparison.Ordinal);
 
-        await using (RunningProgram backup = Start(blocks[2]))
+        await using (RunningProgram backup = Start(ManualShell.Block("backups.md", "Run a continuous backup")))
         {
             await Eventually.HoldsAsync(() => Task.FromResult(
                 backup.Output.Contains("saved base snapshot", StringComparison.Ordinal)), () => backup.Output);
-            Assert.Contains("Restored revision", await TypeAsync(blocks[3]), StringComparison.Ordinal);
+            await TypeAsync(ManualShell.Block("backups.md", "Verify a backup"));
+            output = await TypeAsync(ManualShell.Block("restore.md", "From a continuous backup")
+                .Replace("/var/lib/quorate", _folder, StringComparison.Ordinal));
+            Assert.Contains("Restored revision", output, StringComparison.Ordinal);
         }
 
         await cluster.Members[2].KillAsync();
-        string[] replacement = blocks[4].Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        string[] blocks = ManualShell.Blocks("runbooks/lost-member.md", "Replace it by hand");
+        string[] replacement = blocks[0].Split('\n', StringSplitOptions.RemoveEmptyEntries);
         await TypeAsync(replacement[0]);
 
         // Retry, because "member add" fails until the members have been connected for five seconds.
         await Eventually.HoldsAsync(async () => (await TryAsync(replacement[1])).Output.Contains("added to cluster",
             StringComparison.Ordinal), () => replacement[1]);
-        await using RunningProgram third = Start(blocks[5]);
+        await using RunningProgram third = Start(blocks[1]);
         await Eventually.HoldsAsync(async () => Count(await TypeAsync("etcdctl member list"), ", started, ") == 3,
             () => third.Output);
 
@@ -69,17 +66,20 @@ public sealed partial class OperatingPageTests : IDisposable
         });
         await Assert.ThrowsAsync<RpcException>(async () => await connection.Kv.PutAsync(
             new PutRequest { Key = ByteString.CopyFromUtf8("k") }));
-        Assert.Contains("alarm:NOSPACE", await TypeAsync(blocks[6]), StringComparison.Ordinal);
+        output = await TypeAsync(ManualShell.Block("runbooks/full-database.md", "Fix"));
+        Assert.Contains("alarm:NOSPACE", output, StringComparison.Ordinal);
         Assert.Equal("", await TypeAsync("etcdctl alarm list"));
 
-        Assert.Contains("Authentication Enabled\nOK", await TypeAsync(blocks[7]), StringComparison.Ordinal);
-        Assert.Contains("Authentication Disabled", await TypeAsync(blocks[8]), StringComparison.Ordinal);
+        output = await TypeAsync(ManualShell.Block("authentication.md", "Enable authentication"));
+        Assert.Contains("Authentication Enabled\nOK", output, StringComparison.Ordinal);
+        output = await TypeAsync(ManualShell.Block("authentication.md", "Disable authentication"));
+        Assert.Contains("Authentication Disabled", output, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task The_commands_of_the_operating_guide_recover_from_a_lost_quorum()
     {
-        string block = Assert.Single(await BlocksOfAsync(LostQuorum));
+        string block = ManualShell.Block("runbooks/lost-quorum.md", "Recover without systemd");
         await using TestCluster cluster = await StartLinkedAsync();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "k", "kept");
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
@@ -94,7 +94,7 @@ public sealed partial class OperatingPageTests : IDisposable
     [Fact]
     public async Task The_commands_of_the_operating_guide_move_one_member_and_then_all_members_to_new_addresses()
     {
-        string[] blocks = await BlocksOfAsync(ChangeAddresses);
+        string[] blocks = ManualShell.Blocks("members.md", "Change addresses");
         Assert.Equal(3, blocks.Length);
         await using TestCluster cluster = await StartLinkedAsync();
         await cluster.Members[2].Program!.StopAsync();
@@ -119,13 +119,6 @@ public sealed partial class OperatingPageTests : IDisposable
         await printed.RunAsync(output);
         await PrintedCommands.AssertVotersAsync(_newHosts[1..], "k", "last");
     }
-
-    private static async Task<string[]> SectionsAsync() =>
-        (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operations/operating.md"))).Split("\n## ");
-
-    private static async Task<string[]> BlocksOfAsync(string heading) =>
-        [.. DocumentTests.BlocksOf((await SectionsAsync())
-            .Single(section => section.StartsWith(heading, StringComparison.Ordinal)))];
 
     /// <summary>
     /// Starts a cluster, and creates symlinks to its data directories. The symlinks are named m1.etcd to m3.etcd, as in the

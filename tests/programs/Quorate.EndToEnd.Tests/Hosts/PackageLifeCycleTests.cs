@@ -50,26 +50,21 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
         _members.Remove(fifth);
         await CheckAsync("shrunk");
 
-        string[] steps = ManualSteps("Restore on one host");
-        await second.ShellAsync($"etcdctl get shrunk; etcdctl snapshot save backup.db; etcdctl put mistake ''\n{steps[0]}");
-        await Task.WhenAll(_members.Select(member => member.ShellAsync(steps[1])));
+        string restore = ManualShell.Block("restore.md", "From a snapshot", "package");
+        string swap = ManualShell.Block("restore.md", "2. Swap the data directories", "package");
+        await second.ShellAsync($"etcdctl get shrunk; etcdctl snapshot save backup.db; etcdctl put mistake ''\n{restore}");
+        await Task.WhenAll(_members.Select(member => member.ShellAsync(swap)));
         await Task.WhenAll(_members.Select(member => member.StartAsync()));
         await CheckAsync("restored");
 
         await Task.WhenAll(second.ShellAsync(Wipe), third.ShellAsync(Wipe));
         await Task.WhenAll(second.StartAsync(), third.StartAsync());
-        steps = ManualSteps("A lost quorum");
+        string[] steps = ManualShell.Blocks("runbooks/lost-quorum.md", "Recover with systemd", "package");
         Assert.Contains("the quorum is lost", await first.ShellAsync(steps[0]));
         await first.ShellAsync(steps[1].Replace("systemctl start quorate", "true", StringComparison.Ordinal));
         await first.StartAsync();
         await CheckAsync("recovered");
     }
-
-    private static string[] ManualSteps(string heading) =>
-    [
-        .. File.ReadAllText($"{Programs.Root}/docs/operations/operating.md").Split($"\n## {heading}\n")[1].Split("\n## ")[0]
-            .Split("```sh package\n")[1..].Select(block => block.Split("```")[0]),
-    ];
 
     private async Task<PackagedMember> AddAsync(int host, string name)
     {

@@ -16,16 +16,23 @@ internal sealed class ManualShell(TestCluster cluster, string folder)
             + Environment.GetEnvironmentVariable("PATH"),
     };
 
-    /// <summary>Returns the shell blocks of a section.</summary>
-    public static string[] Blocks(string page, string heading)
+    /// <summary>Returns the blocks marked "sh MARK" between a heading and the next one, of which there must be some.</summary>
+    /// <param name="page">The path below docs/operations.</param>
+    public static string[] Blocks(string page, string heading, string mark = "run")
     {
-        string section = File.ReadAllText(OperatorFilesTests.InRepository($"docs/operations/{page}")).Split("\n## ")
-            .Single(each => each.StartsWith($"{heading}\n", StringComparison.Ordinal));
-        return [.. Regex.Matches(section, @"(?s)```sh \w+\n(.*?)\n```").Select(each => each.Groups[1].Value)];
+        string section = Assert.Single(
+            Regex.Split(File.ReadAllText(OperatorFilesTests.InRepository($"docs/operations/{page}")), "\n##+ "),
+            each => each.StartsWith($"{heading}\n", StringComparison.Ordinal));
+        string[] blocks = [.. Regex.Matches(section, $@"(?s)```sh {mark}\n(.*?)\n```").Select(each => each.Groups[1].Value)];
+        Assert.NotEmpty(blocks);
+        return blocks;
     }
 
-    /// <summary>Adapts a block that is written for m1 to another member.</summary>
-    public static string For(ClusterMember member, string block) => block.Replace(
+    /// <summary>Like <see cref="Blocks"/>, for a section with exactly one such block.</summary>
+    public static string Block(string page, string heading, string mark = "run") => Assert.Single(Blocks(page, heading, mark));
+
+    /// <summary>Returns the flags that the manual adds to a restore for a member without --join.</summary>
+    public static string RestoreFlags(ClusterMember member) => Block("restore.md", "Clusters without --join", "flags").Replace(
         "--name m1 --initial-advertise-peer-urls http://10.0.0.1:2380",
         $"--name {member.Name} --initial-advertise-peer-urls {member.Host.PeerUrl}", StringComparison.Ordinal);
 
@@ -45,6 +52,6 @@ internal sealed class ManualShell(TestCluster cluster, string folder)
     [
         "-ec",
         $"cd {folder}\n" + Regex.Replace(block.Replace("/var/lib/quorate", folder, StringComparison.Ordinal),
-            @"//10\.0\.0\.[123]", address => $"//{cluster.Members[address.Value[^1] - '1'].Host.Address}"),
+            @"\b10\.0\.0\.[123]\b", address => cluster.Members[address.Value[^1] - '1'].Host.Address),
     ];
 }

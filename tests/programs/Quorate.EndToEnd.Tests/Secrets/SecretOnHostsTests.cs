@@ -4,13 +4,14 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
-/// <summary>Runs the commands of docs/operations/securing.md on hosts with names, and gives issued files to other programs.</summary>
+/// <summary>Runs the commands of docs/operations/securing.md on named hosts, and gives issued files to other programs.</summary>
 [Interop]
 public sealed class SecretOnHostsTests
 {
     private const string Issue = "--cluster-secret cluster.secret cluster issue";
     private const string Urls = "https://a:2379,https://b:2379,https://c:2379";
 
+    private readonly string[] _creation = ManualShell.Blocks("securing.md", "Create a secure cluster");
     private readonly Dictionary<BedHost, RunningProgram> _members = [];
     private BedHost _admin = null!;
 
@@ -45,10 +46,6 @@ public sealed class SecretOnHostsTests
         }
     }
 
-    /// <summary>Returns the first line of the manual that begins with a text.</summary>
-    private static string Documented(string start) =>
-        File.ReadLines($"{Programs.Root}/docs/operations/securing.md").First(line => line.StartsWith(start, StringComparison.Ordinal));
-
     /// <summary>The cluster has to stay at version 3.5 for the Go member. A variable leaves the commands as they are.</summary>
     private static string[] Shell(string line) =>
     [
@@ -60,10 +57,10 @@ public sealed class SecretOnHostsTests
 
     private async Task CreateClusterAsync(BedHost[] hosts)
     {
-        Assert.Equal(0, (await _admin.RunAsync(Shell(Documented("etcdctl cluster secret new")))).ExitCode);
+        Assert.Equal(0, (await _admin.RunAsync(Shell(_creation[0]))).ExitCode);
         await CopySecretAsync(hosts);
         Array.ForEach(hosts, StartMember);
-        RunningProgram init = _admin.Start(Shell(Documented("etcdctl --cluster-secret cluster.secret --endpoints a")));
+        RunningProgram init = _admin.Start(Shell(_creation[2]));
         Assert.True(await init.ExitAsync(seconds: 180) == 0, init.Output);
         Assert.Contains("its voters are m1, m2, m3", init.Output);
         Assert.Contains("Authentication Status: true", await AdminAsync("auth status"));
@@ -73,7 +70,7 @@ public sealed class SecretOnHostsTests
         _admin.ShellAsync(string.Join('\n', hosts.Select(host => $"cp cluster.secret '{host.Folder}'")));
 
     private void StartMember(BedHost host) =>
-        _members[host] = host.Start(Shell(Documented("etcd --name m1").Replace("m1", NameOf(host), StringComparison.Ordinal)));
+        _members[host] = host.Start(Shell(_creation[1].Replace("m1", NameOf(host), StringComparison.Ordinal)));
 
     /// <summary>Runs etcdctl commands with the profile from "cluster init", and returns the output of the last one.</summary>
     private async Task<string> AdminAsync(params string[] commands)
@@ -157,8 +154,7 @@ public sealed class SecretOnHostsTests
             $"member add go1 --peer-urls={BedCluster.PeerUrl(host)}", "endpoint health");
         RunningProgram member = host.Start(
         [
-            Programs.Go("3.5", "etcd"), "--name=go1", .. Documented("--cert-file").Split(' '),
-            .. Documented("--peer-cert-file").Split(' '),
+            Programs.Go("3.5", "etcd"), "--name=go1", .. ManualShell.Block("securing.md", "Go etcd members", "flags").Split(),
             "--listen-peer-urls=https://0.0.0.0:2380", $"--initial-advertise-peer-urls={BedCluster.PeerUrl(host)}",
             "--listen-client-urls=https://0.0.0.0:2379", $"--advertise-client-urls={BedCluster.ClientUrl(host)}",
             $"--initial-cluster={peers},go1={BedCluster.PeerUrl(host)}", "--initial-cluster-state=existing",

@@ -1,10 +1,9 @@
 using System.Text.RegularExpressions;
-using Quorate.EndToEnd.Tests.CommandLines;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
-/// <summary>Runs the commands of "Start and add members" in docs/operations/operating.md, with different addresses.</summary>
+/// <summary>Runs the commands of "Create a cluster" in docs/operations/members.md, with different addresses.</summary>
 public sealed partial class JoinStory : IAsyncDisposable
 {
     private const string Voter = "this member is a voter of its cluster";
@@ -26,9 +25,8 @@ public sealed partial class JoinStory : IAsyncDisposable
     public async Task Etcdctl_cluster_init_waits_until_every_member_has_confirmed_an_empty_data_directory()
     {
         Host[] hosts = Host.Loopbacks(3);
-        string page = await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/operations/operating.md"));
-        string[][] commands = [.. Block().Matches(page).Select(block =>
-            Address().Replace(block.Groups[1].Value, address => hosts[address.Value[^1] - '1'].Address).Split(' ')[1..])];
+        string[][] commands = [.. ManualShell.Blocks("members.md", "Create a cluster").Select(block =>
+            Address().Replace(block, address => hosts[address.Value[^1] - '1'].Address).Split(' ')[1..])];
         Assert.Equal(2, commands.Length);
         void StartMember(int index) => Start($"m{index + 1}", hosts[index], commands[0]);
         StartMember(0);
@@ -92,9 +90,6 @@ public sealed partial class JoinStory : IAsyncDisposable
             "--listen-peer-urls", host.PeerUrl, "--listen-client-urls", host.ClientUrl]));
         return _programs[^1];
     }
-
-    [GeneratedRegex("^```sh join\n(.*)\n```", RegexOptions.Multiline)]
-    private static partial Regex Block();
 
     [GeneratedRegex(@"10\.0\.0\.[1-3]")]
     private static partial Regex Address();

@@ -27,7 +27,7 @@ public sealed class EncryptionTests
         Assert.Equal(StoreExtensions.RandomBytes(length), Store.Read("a"));
     }
 
-    /// <summary>The test data was encrypted with Python's "cryptography" library, following docs/operations/backups.md.</summary>
+    /// <summary>Python's "cryptography" library encrypted the test data, following docs/reference/backup-format.md.</summary>
     [Fact]
     public void A_file_that_another_tool_encrypted_in_the_documented_format_can_be_decrypted()
     {

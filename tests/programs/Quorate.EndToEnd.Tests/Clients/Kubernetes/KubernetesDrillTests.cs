@@ -73,7 +73,7 @@ public sealed class KubernetesDrillTests : IDisposable
         Assert.Empty(await FieldsAsync(plane, "uid"));
 
         await plane.StopControllersAsync();
-        await shell.RunAsync(ManualShell.Blocks("undo.md", "Under Kubernetes").Single().Replace(
+        await shell.RunAsync(ManualShell.Block("undo.md", "Under Kubernetes").Replace(
             "--revision 4100 --until-revision 4180", $"--revision {good} --until-revision {bad}", StringComparison.Ordinal));
         long[] revisions = [.. (await FieldsAsync(plane, "resourceVersion")).Select(long.Parse)];
         Assert.Distinct(revisions);
@@ -89,9 +89,9 @@ public sealed class KubernetesDrillTests : IDisposable
 
     private async Task RestoreAsync(ControlPlane plane, EtcdClient client, ManualShell shell, TestCluster cluster)
     {
-        string[] blocks = ManualShell.Blocks("operating.md", "Restore any moment");
+        string run = ManualShell.Block("backups.md", "Run a continuous backup");
         string[] objects = await FieldsAsync(plane, "uid");
-        await using (RunningProgram backup = shell.Start($"{blocks[0]} --save-interval=200ms"))
+        await using (RunningProgram backup = shell.Start($"{run} --save-interval=200ms"))
         {
             await backup.PrintedAsync("saved base snapshot");
             await WriteSeveralQuotasAsync(plane, client);
@@ -101,10 +101,11 @@ public sealed class KubernetesDrillTests : IDisposable
         }
 
         await plane.StopControllersAsync();
-        string point = Regex.Match(await shell.RunAsync(blocks[1]), @"--point \S+").Value;
-        string restore = blocks[1][blocks[1].IndexOf("etcdutl backup restore", StringComparison.Ordinal)..];
-        await Task.WhenAll(cluster.Members.Skip(1).Select(member =>
-            shell.RunAsync($"{ManualShell.For(member, restore)} {point} --data-dir {member.Name}-latest.etcd")));
+        await shell.RunAsync(ManualShell.Block("backups.md", "Verify a backup"));
+        string restore = ManualShell.Block("restore.md", "From a continuous backup");
+        string For(ClusterMember member) => $"{restore} {ManualShell.RestoreFlags(member)} --data-dir {member.Name}-latest.etcd";
+        string point = Regex.Match(await shell.RunAsync(For(cluster.Members[0])), @"--point \S+").Value;
+        await Task.WhenAll(cluster.Members.Skip(1).Select(member => shell.RunAsync($"{For(member)} {point}")));
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         cluster.Members.ForEach(member => shell.PutInPlace($"{member.Name}-latest.etcd", member));
         cluster.Members.ForEach(member => member.Restart());

@@ -91,7 +91,7 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             () => Program.Output);
     }
 
-    /// <summary>Restores the data directory from a snapshot, as described in docs/operations/operating.md.</summary>
+    /// <summary>Restores the data directory from a snapshot, as described in docs/operations/restore.md.</summary>
     public async Task RestoreAsync(string snapshot, IEnumerable<ManifestMember> members)
     {
         Directory.Delete($"{folder}/data", recursive: true);
