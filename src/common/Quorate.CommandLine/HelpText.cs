@@ -94,7 +94,7 @@ public static class HelpText
             foreach (T command in section.Words.SelectMany(each => table.Under([each.Word])))
             {
                 string usage = command.Usage.Length == 0 ? "" : " " + command.Usage;
-                text.Append(CultureInfo.InvariantCulture, $"\n### {command.Path}\n\n{command.Description}.\n\n");
+                text.Append(CultureInfo.InvariantCulture, $"\n### {command.Path}\n\n{EscapeMarkdown(command.Description)}.\n\n");
                 text.Append(CultureInfo.InvariantCulture,
                     $"    {table.Program} {command.Path}{usage}\n\nFor example:\n\n    {command.Example}\n");
                 var own = new FlagSet();
@@ -130,8 +130,12 @@ public static class HelpText
     {
         string shortName = flag.ShortName == '\0' ? "" : $"`-{flag.ShortName}`, ";
         string value = flag.Default.Length == 0 ? "" : $"`{flag.Default}`";
-        return $"| {shortName}`--{flag.Name}` | {value} | {flag.Description.Replace("|", "\\|", StringComparison.Ordinal)} |\n";
+        return $"| {shortName}`--{flag.Name}` | {value} | {EscapeMarkdown(flag.Description)} |\n";
     }
+
+    /// <summary>Unescaped, a bar ends a table cell, and a placeholder in angle brackets disappears as an HTML tag.</summary>
+    private static string EscapeMarkdown(string text) =>
+        text.Replace("|", "\\|", StringComparison.Ordinal).Replace("<", "\\<", StringComparison.Ordinal);
 
     private static string TypeOf(FlagSet.Flag flag) => flag.Kind switch
     {
