@@ -39,14 +39,13 @@ public sealed partial class ReferenceTests
         string[] pages =
         [
             .. Directory.GetFiles(Checkout.Root, "*.md"),
-            Path.Combine(Checkout.Root, "tests/server/Quorate.Simulation/planted-bugs.md"),
-            .. ((string[])["docs", "deploy", "spec"]).SelectMany(folder =>
-                Directory.GetFiles(Path.Combine(Checkout.Root, folder), "*.md")),
+            .. ((string[])["docs", "deploy", "spec", "src", "tests"]).SelectMany(folder => Checkout.Find(folder, "*.md"))
+                .Select(path => Path.Combine(Checkout.Root, path)),
         ];
         string[] broken = [.. pages.SelectMany(page => Link().Matches(File.ReadAllText(page))
             .Where(link => !HasTarget(page, link.Groups[1].Value, link.Groups[2].Value))
-            .Select(link => $"{Path.GetFileName(page)}: {link.Value}"))];
-        Assert.Empty(broken);
+            .Select(link => $"{Path.GetRelativePath(Checkout.Root, page)}: {link.Value}"))];
+        Assert.True(broken.Length == 0, string.Join('\n', broken));
     }
 
     /// <param name="path">The link's path, relative to the linking page; empty for a link within that page.</param>
