@@ -80,7 +80,7 @@ for system in "${systems[@]}"; do
   mkdir "$folder"
   cp -p "$from"/{etcd,etcdctl,etcdutl}"$suffix" "$from/THIRD-PARTY-LICENSES.txt" "$folder"
   git archive HEAD LICENSE NOTICE README.md CHANGELOG.md SECURITY.md docs deploy \
-    ':!deploy/'{debian,image,licenses,helm/render,'*.cs'} | tar -x -C "$folder"
+    ':!docs/'{build,site,toc.yml} ':!deploy/'{debian,image,licenses,helm/render,'*.cs'} | tar -x -C "$folder"
   sed -i "s/^version: .*/version: $version/" "$folder/deploy/helm/quorate/Chart.yaml"
 
   if [[ $system = win-* ]]; then

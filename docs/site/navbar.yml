@@ -1,0 +1,2 @@
+- { name: Manual, href: docs/, topicHref: docs/README.md }
+- { name: .NET API, href: api/, topicHref: api/Quorate.Client.yml }

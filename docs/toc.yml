@@ -1,0 +1,85 @@
+# The site's navigation. An entry without a name shows the title of its page.
+- { name: Overview, href: README.md }
+- name: Start
+  items:
+    - { name: Tutorial, href: start/tutorial.md }
+    - href: start/migrating-from-etcd.md
+    - { name: kubeadm, href: start/kubeadm.md }
+    - { name: Patroni, href: start/patroni.md }
+- name: Concepts
+  items:
+    - href: concepts/clusters.md
+    - href: concepts/data.md
+    - href: concepts/glossary.md
+- name: Operations
+  items:
+    - href: operations/checklist.md
+    - href: operations/sizing.md
+    - href: ../deploy/README.md
+    - href: ../deploy/kubernetes.md
+    - href: operations/members.md
+    - href: operations/configuring.md
+    - href: operations/securing.md
+    - href: operations/authentication.md
+    - href: operations/limits.md
+    - href: operations/backups.md
+    - href: operations/restore.md
+    - href: operations/undo.md
+    - href: operations/monitoring.md
+    - href: operations/observing.md
+    - href: operations/console.md
+    - href: operations/upgrading.md
+    - href: operations/proxies.md
+    - href: operations/runbooks/README.md
+      items:
+        - href: operations/runbooks/member-down.md
+        - href: operations/runbooks/lost-member.md
+        - href: operations/runbooks/lost-quorum.md
+        - href: operations/runbooks/full-database.md
+        - href: operations/runbooks/full-disk.md
+        - href: operations/runbooks/slow-writes.md
+        - href: operations/runbooks/overload.md
+        - href: operations/runbooks/failing-backup.md
+        - href: operations/runbooks/expiring-certificate.md
+        - href: operations/runbooks/lost-root-password.md
+        - href: operations/runbooks/diverged-member.md
+        - href: operations/runbooks/lineage-mismatch.md
+        - href: operations/runbooks/needs-attention.md
+- name: .NET
+  items:
+    - href: dotnet/client.md
+    - href: dotnet/errors.md
+    - href: dotnet/watches.md
+    - href: dotnet/locks.md
+    - href: dotnet/tls.md
+    - href: dotnet/testing.md
+    - href: dotnet/configuration.md
+    - href: dotnet/hosting.md
+    - href: dotnet/aspire.md
+    - href: dotnet/orleans.md
+    - href: dotnet/migrating-from-dotnet-etcd.md
+- name: Reference
+  items:
+    - href: reference/etcd.md
+    - href: reference/etcdctl.md
+    - href: reference/etcdutl.md
+    - href: reference/http.md
+    - href: reference/compatibility.md
+    - href: reference/systems.md
+    - href: reference/releases.md
+    - href: ../CHANGELOG.md
+    - href: ../SECURITY.md
+- name: Internals
+  items:
+    - href: architecture.md
+    - href: internals/requests.md
+    - href: internals/consensus.md
+    - href: internals/storage.md
+    - href: internals/scheduling.md
+    - href: internals/networking.md
+    - href: internals/reliability.md
+    - href: internals/testing.md
+    - href: internals/code-map.md
+    - href: benchmarks.md
+    - { name: Specification of etcd, href: ../spec/README.md }
+    - href: ../CONTRIBUTING.md
