@@ -4,7 +4,8 @@ namespace Quorate.Storage.Files;
 
 /// <summary>
 /// A file on Windows and macOS; it also works on Linux. It uses .NET's own API, except where that is not enough on Unix: to open
-/// a file without locking it, to lock it later, and to learn that a sync has failed. docs/reference/systems.md lists what it relies on.
+/// a file without locking it, to lock it later, and to learn that a sync has failed. docs/reference/systems.md lists what it
+/// relies on.
 /// </summary>
 internal sealed class PortableFile(string path, OpenMode mode) : LocalFile(path, Open(path, mode))
 {

@@ -88,8 +88,8 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
             .Concat(s_callers.Select(caller => (caller, RightsTable.Last)));
 
     /// <summary>
-    /// Whether Quorate and Go etcd are expected to answer differently. Either docs/reference/compatibility.md lists the difference, or the
-    /// Go etcd release under test behaves differently from etcd 3.7 (spec 03 §1, §6.7).
+    /// Whether Quorate and Go etcd are expected to answer differently. Either docs/reference/compatibility.md lists the
+    /// difference, or the Go etcd release under test behaves differently from etcd 3.7 (spec 03 §1, §6.7).
     /// </summary>
     private static bool IsKnown(string caller, string method, Right right, PatchRules rules, bool hasWebTokens) =>
         method.Split('/')[1] switch

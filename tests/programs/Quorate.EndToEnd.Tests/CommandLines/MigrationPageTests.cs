@@ -5,8 +5,8 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
-/// Runs the commands of docs/start/migrating-from-etcd.md as written, with the IP addresses used there, to migrate from Go etcd to
-/// Quorate and back. The test changes only the file paths.
+/// Runs the commands of docs/start/migrating-from-etcd.md as written, with the IP addresses used there, to migrate from Go etcd
+/// to Quorate and back. The test changes only the file paths.
 /// </summary>
 public sealed partial class MigrationPageTests : IDisposable
 {

@@ -2,7 +2,8 @@ namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>
 /// All flags of the server with their parsed values, by the headings of the help text (spec 06 §4). Each flag is declared once,
-/// as a property of its group; the parsers, the help text and docs/reference/etcd.md use the definitions that these properties record.
+/// as a property of its group; the parsers, the help text and docs/reference/etcd.md use the definitions that these
+/// properties record.
 /// </summary>
 internal sealed class ServerFlags
 {
