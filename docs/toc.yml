@@ -65,6 +65,7 @@
     - href: reference/etcdutl.md
     - href: reference/http.md
     - href: reference/compatibility.md
+    - href: reference/backup-format.md
     - href: reference/systems.md
     - href: reference/releases.md
     - href: ../CHANGELOG.md
