@@ -44,7 +44,7 @@ export const session = {
   /** False if the host has the credentials. */
   canLogIn: true,
   /** For the commands that the pages show. */
-  endpoints: host,
+  endpoints: location.origin,
   flags: /** @type {string[]} */ ([]),
 };
 

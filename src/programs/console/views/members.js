@@ -32,7 +32,7 @@ export async function view(page, _, signal) {
   /** @type {Row[]} */
   let rows = [];
   let shownVerdict = '';
-  const verdictPlace = h('section', { class: 'verdict', role: 'status' });
+  const verdictPlace = h('section', { class: 'verdict', role: 'status' }, outageView());
   const summary = h('p', { class: 'summary' });
   const fault = h('p', { class: 'fault', role: 'alert' });
   const all = () => rows.map((row) => row.member);

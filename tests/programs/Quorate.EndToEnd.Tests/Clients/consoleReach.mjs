@@ -66,9 +66,9 @@ export async function sharedUrl(shared, second) {
 
 /** A user without the role root gets none of root's buttons, and none of root's rights from the member. */
 export async function ordinaryUser(name, password) {
-  const own = await open('members');
-  await logIn(own, name, password);
-  for (const page of [own, await open('members', { from: await serve(`--endpoints=${base}`, `--user=${name}:${password}`) })]) {
+  for (const isLocal of [false, true]) {
+    const page = await open('members', isLocal ? { from: await serve(`--endpoints=${base}`, `--user=${name}:${password}`) } : {});
+    await (isLocal || logIn(page, name, password));
     await page.getByText('led by m1').waitFor();
     assert.deepEqual(await page.locator('.head button, td button').allTextContents(), []);
     await page.getByRole('link', { name: 'Maintenance' }).click();
@@ -99,9 +99,14 @@ export async function joinAndOutage(password, address) {
   const page = await open('members');
   await logIn(page, 'root', password);
   await page.getByText('led by m1').waitFor();
+  for (let entries = 0; entries < 20; entries++) {
+    await call('/v3/auth/authenticate', { name: 'root', password });
+  }
+
   const urls = `--listen-peer-urls=http://${address}:2380 --listen-client-urls=http://${address}:2379`;
   const second = start(`etcd --name=m2 --join=${base} --join-user=root:${password} ${urls} --log-level=error`);
   await row(page, 'm2').getByText('follower').waitFor();
+  await page.waitForResponse('**/metrics');
   assert.equal(await page.locator('dialog, tr .state.bad').count(), 0);
 
   second.kill('SIGKILL');
@@ -109,7 +114,7 @@ export async function joinAndOutage(password, address) {
   await page.reload();
   await page.locator('.verdict', { hasText: 'no leader' }).waitFor();
   const local = await open('members', {
-    from: await serve(`--endpoints=${base}`, `--user=root:${password}`, '--command-timeout=1s'),
+    from: await serve(`--endpoints=${base}`, `--user=root:${password}`),
   });
   await local.locator('.verdict', { hasText: 'no leader' }).waitFor();
 }
