@@ -126,7 +126,7 @@ public sealed class ElectedWorkerTests
         await etcd.Client.EnableAuthAsync();
         using Candidate host = await StartAsync(etcd);
         await Eventually.HoldsAsync(() =>
-            _logs.Lines.Any(line => line.StartsWith("Warning: The election jobs has failed", StringComparison.Ordinal)));
+            _logs.Lines.Any(line => line.StartsWith("Warning: The election jobs failed", StringComparison.Ordinal)));
         await etcd.Connect(options => options with { User = "root", Password = "secret" }).DisableAuthAsync();
         await host.NextWorkerAsync();
         Assert.False(host.IsStopping);

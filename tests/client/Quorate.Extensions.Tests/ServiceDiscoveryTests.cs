@@ -118,7 +118,7 @@ public sealed class ServiceDiscoveryTests
         await web.PopulateAsync(new FailingSubscriber(), default);
         await etcd.Client.PutAsync("services/web/1", "http://10.0.0.2");
         await Eventually.HoldsAsync(() =>
-            logs.Lines.Any(line => line.EndsWith("a subscriber to changes has failed", StringComparison.Ordinal)));
+            logs.Lines.Any(line => line.EndsWith("a subscriber to changes failed", StringComparison.Ordinal)));
         await etcd.Client.PutAsync("services/web/1", "http://10.0.0.3");
         await Eventually.HoldsAsync(async () => await FindAsync(resolver, "http://web") is ["http://10.0.0.3/"]);
     }
