@@ -73,8 +73,11 @@ public sealed class KubernetesDrillTests : IDisposable
         Assert.Empty(await FieldsAsync(plane, "uid"));
 
         await plane.StopControllersAsync();
-        await shell.RunAsync(ManualShell.Block("undo.md", "Under Kubernetes").Replace(
-            "--revision 4100 --until-revision 4180", $"--revision {good} --until-revision {bad}", StringComparison.Ordinal));
+        string undo = ManualShell.Block("undo.md", "Under Kubernetes").Replace(
+            "--revision 4100 --until-revision 4180", $"--revision {good} --until-revision {bad}", StringComparison.Ordinal);
+
+        // The API server may renew its lease key after the plan is made, which gives exit code 1. The next plan leaves it out.
+        await shell.RunAsync($"{undo} || {undo}");
         long[] revisions = [.. (await FieldsAsync(plane, "resourceVersion")).Select(long.Parse)];
         Assert.Distinct(revisions);
         Assert.Equal(revisions.Min(), revisions[0]);
