@@ -3,6 +3,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
 using Quorate.Etcdutl.Undo;
 using Quorate.Storage;
+using Quorate.Tools.Du;
 
 namespace Quorate.Etcdutl;
 
@@ -19,6 +20,7 @@ internal static class UtlProgram
             ("check", "Checks whether a given etcd version can start with an existing data directory"),
             ("completion", "Generates a completion script for a shell"),
             ("defrag", "Defragments the database of a stopped member"),
+            ("du", "Shows what fills a snapshot or a data directory: the largest prefixes and keys"),
             ("hashkv", "Prints the hash of the revision history in a database file"),
             ("help", "Prints the help for a command"),
             ("migrate", "Changes the storage version of a data directory, so that another etcd version can use it"),
@@ -65,6 +67,10 @@ internal static class UtlProgram
             "source <(etcdutl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
         new("defrag", "", "Defragments the database of a stopped member", "etcdutl defrag --data-dir m1.etcd",
             DataDirectoryCommands.DefragmentFlags, DataDirectoryCommands.Defragment),
+        new("du", "<filename or data-dir> [prefix]",
+            "Shows what fills a snapshot or a data directory: the largest prefixes and keys with their revision history. It "
+            + "changes no file, and does not count writes that are only in the WAL",
+            "etcdutl du backup.db /registry/ --depth 1", DuFlags.Add, DuCommand.Run),
         new("hashkv", "<filename>", "Prints the hash of the revision history in a database file", "etcdutl hashkv backup.db",
             HashKvCommand.Flags, HashKvCommand.Run),
         new("help", "[command]", "Prints the help for a command", "etcdutl help snapshot restore", HelpText.Flags,

@@ -81,6 +81,22 @@ public sealed partial class AuthStore
 
     public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: false);
 
+    /// <summary>Returns the range itself if the caller may read it, else its readable parts. Throws if it has none.</summary>
+    internal List<KeyRange> ReadableParts(AuthInfo? caller, KeyRange range)
+    {
+        try
+        {
+            CheckRange(caller, ByteString.CopyFrom(range.Start), ByteString.CopyFrom(range.End));
+            return [range];
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied && View is var view
+            && view.Users.ContainsKey(caller!.Username))
+        {
+            List<KeyRange> parts = [.. view.PermissionsOf(caller.Username).ReadableParts(range)];
+            return parts.Count > 0 ? parts : throw EtcdErrors.PermissionDenied;
+        }
+    }
+
     public void CheckWrite(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: true);
 
     /// <summary>

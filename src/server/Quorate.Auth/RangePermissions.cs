@@ -28,6 +28,22 @@ internal sealed class RangePermissions
     /// <inheritdoc cref="MayRead"/>
     public bool MayWrite(KeyRange range, bool ordersByEnd = true) => Covers(_write, _emptyWrite, range, ordersByEnd);
 
+    /// <summary>Returns the readable parts of a range that is not a single key, in order.</summary>
+    public IEnumerable<KeyRange> ReadableParts(KeyRange range)
+    {
+        foreach ((byte[] start, byte[]? below) in _read)
+        {
+            byte[] from = start.AsSpan().SequenceCompareTo(range.Start) > 0 ? start : range.Start;
+            byte[]? to = below is not null && IsBelow(below, range.Below) ? below : range.Below;
+            if (IsBelow(from, to))
+            {
+                yield return new KeyRange(from, to ?? [0]);
+            }
+        }
+
+        static bool IsBelow(byte[] key, byte[]? end) => end is null || key.AsSpan().SequenceCompareTo(end) < 0;
+    }
+
     /// <summary>Whether all versions of etcd give the same answers for a range.</summary>
     public bool IsJudgedAlike(KeyRange range) =>
         MayRead(range, ordersByEnd: true) == MayRead(range, ordersByEnd: false)

@@ -1,35 +1,38 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Protocol.SpaceUse;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// Adds up the sizes of all revisions of a range of keys that the last compaction keeps, up to the revision at which the scan was
-/// created. It reads only the rows of that range, and holds no read transaction between its steps. One thread at a time may use
-/// it.
+/// Adds up the sizes of all revisions of some key ranges that the last compaction keeps, up to the revision at which the scan was
+/// created. It reads only the rows of those ranges, and holds no read transaction between its steps. One thread at a time may
+/// use it.
 /// </summary>
 /// <remarks>After a later compaction or a received snapshot, the sum may lack rows that these have removed.</remarks>
 internal sealed class HistorySizeScan
 {
-    /// <summary>About what the database needs for a revision besides its key and value.</summary>
-    private const int Overhead = 64;
+    public const int ItemsPerStep = 128;
 
     private readonly Keyspace _keyspace;
     private readonly StoreState _state;
     private readonly IEnumerator<KeyEntry> _keys;
-    private readonly List<Revision> _revisions = [];
+    private KeyEntry? _key;
+    private Footprint _keySize;
+    private Revision? _live;
     private Revision? _keptByCompaction;
     private int _keyLength;
     private int _next;
 
-    public HistorySizeScan(Keyspace keyspace, KeyRange range)
+    public HistorySizeScan(Keyspace keyspace, params IReadOnlyList<KeyRange> ranges)
     {
         StoreReading reading = keyspace.BeginRead();
         reading.Rows.Release();
+        KeyIndexView index = reading.Root;
         _keyspace = keyspace;
         _state = reading.State;
-        _keys = reading.Root.Range(range.Start, range.Below).GetEnumerator();
+        _keys = ranges.SelectMany(range => index.Range(range.Start, range.Below)).GetEnumerator();
         Revision = reading.Revision;
         Compacted = reading.Compacted;
     }
@@ -40,27 +43,37 @@ internal sealed class HistorySizeScan
     /// <summary>The revision of the last compaction when the scan was created.</summary>
     public long Compacted { get; }
 
+    /// <summary>Receives each key that has a counted revision.</summary>
+    public SpaceTally? Tally { get; init; }
+
+    /// <summary>Whether a later compaction began before the last step ended.</summary>
+    public bool SawCompaction { get; private set; }
+
+    /// <summary>Whether the scan has ended early, because the database was replaced.</summary>
+    public bool SawReplacement { get; private set; }
+
     /// <summary>The sum so far.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>Returns the size with which one revision of a key counts. A deletion has an empty value.</summary>
-    public static long SizeOf(int keyLength, int valueLength) => (long)Overhead + keyLength + valueLength;
+    public static long SizeOf(int keyLength, int valueLength) => Footprint.OfRevision(keyLength, valueLength, isLive: true).Bytes;
 
     public static long SizeOf(Change change) =>
         SizeOf(change.Key.Length, change.Row is null ? 0 : RowCodec.Decode(change.Row).Value.Length);
 
     /// <summary>Visits up to this many keys and revisions, or a MiB of them. Returns false when the scan is complete.</summary>
-    public bool Step(int items)
+    public bool Step(int items = ItemsPerStep)
     {
         StoreReading reading = _keyspace.BeginRead();
         try
         {
+            SawReplacement = reading.State != _state;
             BoltFinder? finder = reading.Rows.Finder();
             for (long end = Bytes + BackgroundPace.BytesPerStep; items > 0 && Bytes < end; items--)
             {
-                if (_next < _revisions.Count)
+                if (_key?.RevisionAt(_next++) is { } revision && revision.Main <= Revision)
                 {
-                    Add(_revisions[_next++], reading.Rows, finder);
+                    Add(revision, reading.Rows, finder);
                 }
                 else if (!NextKey())
                 {
@@ -68,25 +81,33 @@ internal sealed class HistorySizeScan
                 }
             }
 
-            return reading.State == _state;
+            return !SawReplacement;
         }
         finally
         {
+            SawCompaction = _state.Compacted != Compacted;
             reading.Rows.Release();
         }
     }
 
     private bool NextKey()
     {
+        if (_key is { } counted && _keySize.Bytes > 0)
+        {
+            Tally?.Add(counted.Key, _keySize);
+        }
+
+        _keySize = default;
         if (!_keys.MoveNext())
         {
             return false;
         }
 
-        _revisions.Clear();
-        _keys.Current.CopyRevisions(Revision, _revisions, out _, out _);
-        _keptByCompaction = _keys.Current.KeptByCompaction(Compacted);
-        _keyLength = _keys.Current.KeyLength;
+        KeyEntry key = _keys.Current;
+        _key = key;
+        _live = key.TryGet(Revision, out Revision live) ? live : null;
+        _keptByCompaction = key.KeptByCompaction(Compacted);
+        _keyLength = key.KeyLength;
         _next = 0;
         return true;
     }
@@ -101,11 +122,17 @@ internal sealed class HistorySizeScan
 
         if (revision.IsTombstone)
         {
-            Bytes += SizeOf(_keyLength, 0);
+            Add(Footprint.OfRevision(_keyLength, 0, isLive: false));
         }
         else if (rows.TryGetRow(revision.Main, revision.Sub, out Row row, finder))
         {
-            Bytes += SizeOf(_keyLength, RowCodec.Decode(row.Span).Value.Length);
+            Add(Footprint.OfRevision(_keyLength, RowCodec.Decode(row.Span).Value.Length, revision == _live));
         }
+    }
+
+    private void Add(Footprint size)
+    {
+        _keySize += size;
+        Bytes += size.Bytes;
     }
 }

@@ -56,6 +56,7 @@ internal static class GatewayRoutes
         ["/v3electionpb.Election/Resign"] = ["/v3/election/resign"],
         ["/quoratepb.Calls/CallList"] = ["/v3/calls/list"],
         ["/quoratepb.Calls/CallLoad"] = ["/v3/calls/load"],
+        ["/quoratepb.Space/SpaceUsage"] = ["/v3/space/usage"],
         ["/quoratepb.Limits/LimitSet"] = ["/v3/limit/set"],
         ["/quoratepb.Limits/LimitDelete"] = ["/v3/limit/delete"],
         ["/quoratepb.Limits/LimitList"] = ["/v3/limit/list"],

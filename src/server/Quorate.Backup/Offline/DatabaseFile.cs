@@ -4,6 +4,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol.KeyValues;
+using Quorate.Protocol.SpaceUse;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -66,13 +67,20 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
     /// <summary>Returns the hash of the history up to a revision; 0 means the latest one (spec 07 §12.2).</summary>
     /// <exception cref="BackupException">The file is missing or damaged.</exception>
     /// <exception cref="EtcdException">The revision is compacted, or in the future.</exception>
-    public KeyHash HashKv(long revision)
+    public KeyHash HashKv(long revision) => Read((keyspace, _) => keyspace.HashKv(revision));
+
+    /// <summary>Returns what fills the file.</summary>
+    /// <exception cref="BackupException">The file is missing or damaged.</exception>
+    public SpaceResponse Measure(SpaceRequest request) => Read((keyspace, backend) =>
     {
-        // Opened for writing, an empty file would become a new database.
-        Open().Dispose();
-        using Backend backend = Explain(OpenBackend);
-        return new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)).HashKv(revision);
-    }
+        var scan = new SpaceScan(keyspace, request, [SpaceScan.RangeOf(request)]);
+        while (scan.Step())
+        {
+            // Nobody else waits for a turn.
+        }
+
+        return scan.Finish(backend);
+    });
 
     /// <summary>Whether the file is a database that is whole and not empty.</summary>
     public bool HasData()
@@ -86,6 +94,14 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
         {
             return false;
         }
+    }
+
+    private T Read<T>(Func<Keyspace, Backend, T> read)
+    {
+        // Opened for writing, an empty file would become a new database.
+        Open().Dispose();
+        using Backend backend = Explain(OpenBackend);
+        return read(new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)), backend);
     }
 
     private Backend OpenBackend() =>

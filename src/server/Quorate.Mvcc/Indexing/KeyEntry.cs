@@ -70,6 +70,17 @@ internal readonly struct KeyEntry
         return TryGet(at, out Revision only) ? only : null;
     }
 
+    /// <inheritdoc cref="KeyHistory.RevisionAt"/>
+    public Revision? RevisionAt(int position)
+    {
+        if (_history is not null)
+        {
+            return _history.RevisionAt(position);
+        }
+
+        return position == 0 ? _run!.RevisionAt(_index) : null;
+    }
+
     public void CopyKey(Span<byte> target)
     {
         if (_history is not null)

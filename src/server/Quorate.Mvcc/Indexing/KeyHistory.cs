@@ -179,6 +179,10 @@ internal sealed class KeyHistory(byte[] key)
     public Revision? KeptByCompaction(long at) =>
         LastNotAbove(at, out Revision[]? later) is >= 0 and int last && IsKept(At(later, last), at) ? At(later, last) : null;
 
+    /// <summary>Returns one of the revisions, counted from the oldest; null beyond the newest.</summary>
+    public Revision? RevisionAt(int position) =>
+        position < Volatile.Read(ref _count) ? At(Volatile.Read(ref _later), position) : null;
+
     private static bool IsKept(Revision last, long at) => !last.IsTombstone
         || (last.Main == at && !IsPlanted(Bug.CompactionTakesItsTombstone) && !IsPlanted(Bug.RevisionFallsAfterCompaction));
 

@@ -19,6 +19,7 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
     {
         KV.Descriptor, Watch.Descriptor, Lease.Descriptor, Cluster.Descriptor, Maintenance.Descriptor, Protocol.Auth.Descriptor,
         Protocol.Locks.Lock.Descriptor, Election.Descriptor, Protocol.Tenants.Limits.Descriptor,
+        Protocol.SpaceUse.Space.Descriptor,
     }.SelectMany(service => service.Methods).ToDictionary(method => $"/{method.Service.FullName}/{method.Name}");
 
     private static readonly Marshaller<byte[]> s_bytes = new(bytes => bytes, bytes => bytes);
@@ -72,6 +73,7 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
         ("Maintenance/Snapshot", "{}", """ "blob":" """),
         ("Maintenance/MoveLeader", """{"targetID":1}""", "bad leader transferee"),
         ("Maintenance/Downgrade", """{"action":"VALIDATE","version":"3.6"}""", """ "version":"3.7 """),
+        ("Space/SpaceUsage", """{"prefix":"bA==","limit":1}""", """ "total":{"name":"bA==","keys":"1","live_bytes":"65", """),
         ("Limits/LimitSet", """{"limits":[{"kind":"KEYS","subject":"bA==","max":0}]}""",
             """ "subject":"bA==","max":"0","used":"1"} """),
         ("Limits/LimitList", "{}", """ "limits":[{"kind":"KEYS","subject":"bA==","max":"0","used":"1"}] """),

@@ -38,6 +38,7 @@ internal sealed class GrpcServices(ServiceContext services)
         Protocol.Locks.Lock.BindService(binder, new LockService(services));
         Election.BindService(binder, new ElectionService(services));
         Protocol.Observing.Calls.BindService(binder, new CallService(services));
+        Protocol.SpaceUse.Space.BindService(binder, new SpaceService(services));
         Protocol.Tenants.Limits.BindService(binder, new LimitService(services));
         Protocol.Verdicts.Contacts.BindService(binder, new ContactService(services));
     }

@@ -8,8 +8,6 @@ namespace Quorate.Server.Api.Tenants;
 /// <summary>Runs the scans that measure prefixes in fair turns. Together they get the share of one caller.</summary>
 internal sealed class ScanRunner(IMember member)
 {
-    private const int ItemsPerStep = 128;
-
     private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(1);
 
     private readonly WaitingJobs _jobs = new();
@@ -24,7 +22,7 @@ internal sealed class ScanRunner(IMember member)
             {
                 await job.TurnAsync();
             }
-            while (scan.Step(ItemsPerStep));
+            while (scan.Step());
 
             return true;
         }

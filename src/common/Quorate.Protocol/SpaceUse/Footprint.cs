@@ -1,0 +1,38 @@
+using Google.Protobuf;
+
+namespace Quorate.Protocol.SpaceUse;
+
+/// <summary>The figures of a <see cref="SpaceRow"/>, for adding up.</summary>
+internal readonly record struct Footprint(long Keys, long LiveBytes, long HistoryRevisions, long HistoryBytes)
+{
+    /// <summary>About what the database needs for a revision besides its key and value.</summary>
+    public const int RevisionOverhead = 64;
+
+    public const int MaxNameBytes = 1024;
+
+    public long Bytes => LiveBytes + HistoryBytes;
+
+    public static Footprint operator +(Footprint left, Footprint right) => new(left.Keys + right.Keys,
+        left.LiveBytes + right.LiveBytes, left.HistoryRevisions + right.HistoryRevisions, left.HistoryBytes + right.HistoryBytes);
+
+    public static Footprint operator -(Footprint left, Footprint right) => new(left.Keys - right.Keys,
+        left.LiveBytes - right.LiveBytes, left.HistoryRevisions - right.HistoryRevisions, left.HistoryBytes - right.HistoryBytes);
+
+    public static Footprint Of(SpaceRow row) => new(row.Keys, row.LiveBytes, row.HistoryRevisions, row.HistoryBytes);
+
+    public static Footprint OfRevision(int keyLength, int valueLength, bool isLive)
+    {
+        long bytes = (long)RevisionOverhead + keyLength + valueLength;
+        return isLive ? new Footprint(1, bytes, 0, 0) : new Footprint(0, 0, 1, bytes);
+    }
+
+    public SpaceRow ToRow(ReadOnlySpan<byte> name) => new()
+    {
+        Name = ByteString.CopyFrom(name[..Math.Min(name.Length, MaxNameBytes)]),
+        NameTruncated = name.Length > MaxNameBytes,
+        Keys = Keys,
+        LiveBytes = LiveBytes,
+        HistoryRevisions = HistoryRevisions,
+        HistoryBytes = HistoryBytes,
+    };
+}

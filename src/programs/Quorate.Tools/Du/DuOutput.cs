@@ -1,0 +1,109 @@
+using Quorate.CommandLine;
+using Quorate.Protocol.SpaceUse;
+
+namespace Quorate.Tools.Du;
+
+/// <summary>Formats the result of "du".</summary>
+/// <param name="format">simple, table or json.</param>
+internal sealed class DuOutput(SpaceResponse response, string format, bool isHex = false)
+{
+    public override string ToString()
+    {
+        if (format == "json")
+        {
+            return DuJson.Of(response);
+        }
+
+        string total = response.Total.Name.IsEmpty ? "(all keys)" : NameOf(response.Total);
+        string text = Grid("LARGEST PREFIXES", Tree(response.Total, total, 0, new Queue<SpaceRow>(response.Prefixes)));
+        if (response.LargestKeys.Count > 0)
+        {
+            text += "\n" + Grid("LARGEST KEYS", response.LargestKeys.Select(row =>
+                Cells(Footprint.Of(row), NameOf(row) + (row.Keys == 0 ? " (deleted)" : ""))));
+        }
+
+        return $"{text}\n{string.Join('\n', Notes())}\n";
+    }
+
+    private static string Percent(long part, long whole) => $"{Math.Round(100.0 * part / Math.Max(whole, 1))}%";
+
+    /// <summary>Returns the lines of a prefix, of the rows inside it, and of what these leave over.</summary>
+    private List<string[]> Tree(SpaceRow parent, string name, int level, Queue<SpaceRow> following)
+    {
+        var rest = Footprint.Of(parent);
+        List<string[]> lines = [Cells(rest, name)];
+        string indent = new(' ', 2 * (level + 1));
+        while (following.TryPeek(out SpaceRow? child) && child.Level == level)
+        {
+            lines.AddRange(Tree(following.Dequeue(), indent + NameOf(child), level + 1, following));
+            rest -= Footprint.Of(child);
+        }
+
+        // A table has no indentation to show whose rest it is.
+        return lines.Count > 1 && rest.Bytes > 0 && format == "simple" ? [.. lines, Cells(rest, indent + "(the rest)")] : lines;
+    }
+
+    private string[] Cells(Footprint size, string name) =>
+    [
+        GoText.Size(size.Bytes), Percent(size.Bytes, Footprint.Of(response.Total).Bytes), $"{size.Keys}",
+        GoText.Size(size.LiveBytes), response.LiveOnly ? "-" : GoText.Size(size.HistoryBytes), name,
+    ];
+
+    private string Grid(string title, IEnumerable<string[]> lines)
+    {
+        string[] header = ["SIZE", "SHARE", "KEYS", "LIVE", "HISTORY", title];
+        if (format == "simple")
+        {
+            return string.Concat(lines.Prepend(header).Select(cells =>
+                $"{cells[0],7} {cells[1],5} {cells[2],9} {cells[3],8} {cells[4],8}  {cells[5]}\n"));
+        }
+
+        var table = new Table(header);
+        foreach (string[] cells in lines)
+        {
+            table.Add(cells);
+        }
+
+        return table.ToString();
+    }
+
+    /// <summary>Quotes names that need escapes, and those with spaces, which could pass for a remark.</summary>
+    private string NameOf(SpaceRow row)
+    {
+        string quoted = GoText.Quote(row.Name.Span);
+        string text = quoted.AsSpan().ContainsAny('\\', ' ') ? quoted : quoted[1..^1];
+        return (isHex ? string.Concat(row.Name.Select(each => $"\\x{each:x2}")) : text)
+            + (row.NameTruncated ? " (truncated)" : "");
+    }
+
+    private IEnumerable<string> Notes()
+    {
+        string member = response.Header.MemberId == 0 ? "" : $" of member {response.Header.MemberId:x}";
+        long free = Math.Max(0, response.DbSize - response.DbSizeInUse);
+        if (response.DbSize > 0)
+        {
+            yield return $"Database{member} at revision {response.Header.Revision}: {GoText.Size(response.DbSize)}, "
+                + $"with {GoText.Size(response.DbSizeInUse)} in use and {GoText.Size(free)} of free space.";
+        }
+
+        if (response.Quota > 0)
+        {
+            yield return $"Quota: {GoText.Size(response.QuotaUsed)} of {GoText.Size(response.Quota)} used "
+                + $"({Percent(response.QuotaUsed, response.Quota)}).";
+        }
+
+        yield return $"Each revision counts with its key, its value and {Footprint.RevisionOverhead} bytes.";
+        yield return response.LiveOnly
+            ? "Not covered: overwritten and deleted values, which no endpoint reports. Run \"etcdutl du\" on a snapshot."
+            : "HISTORY is overwritten and deleted values. Compaction turns it into free space, and defrag shrinks the file.";
+        if (response.Restricted)
+        {
+            yield return "Not covered: keys that you have no permission to read.";
+        }
+
+        if (response.Approximate)
+        {
+            yield return "The figures are approximate, because the database was compacted during the scan.";
+        }
+    }
+}
