@@ -8,9 +8,10 @@ import { link } from './route.js';
  * @param {Uint8Array} key
  * @param {string} separator
  * @param {Record<string, any>} state What the links to the folders have beside their prefix.
+ * @param {string} [view] The page that the links open.
  * @returns {Node[]}
  */
-export function trail(key, separator, state) {
+export function trail(key, separator, state, view = 'keys') {
   const text = toText(key);
   if (text === null) {
     return [h('bdi', {}, show(key))];
@@ -23,7 +24,7 @@ export function trail(key, separator, state) {
     steps.push(
       h(
         'a',
-        { href: link('keys', { ...state, prefix: toParameter(toBytes(text.slice(0, end))) }) },
+        { href: link(view, { ...state, prefix: toParameter(toBytes(text.slice(0, end))) }) },
         h('bdi', {}, showText(text.slice(at, end))),
       ),
     );

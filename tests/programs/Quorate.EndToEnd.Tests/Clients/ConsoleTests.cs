@@ -37,7 +37,8 @@ public sealed class ConsoleTests
         await NeedBrowserAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
-            "watch", "recent", "leases", "limits", "load", "commands", "widths", "themes", "delivery", "openToAll", "firstView",
+            "watch", "recent", "leases", "limits", "sizes", "load", "commands",
+            "widths", "themes", "delivery", "openToAll", "firstView",
             "undo", "refusedUndo", "afterCompaction");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }

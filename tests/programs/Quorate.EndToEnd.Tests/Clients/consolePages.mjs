@@ -102,6 +102,23 @@ export async function limits() {
   await page.getByText('There are no users and no roles.').waitFor();
 }
 
+/** Tiles have areas in proportion to their sizes, including history. They show names as text, and drill down by keyboard. */
+export async function sizes() {
+  for (const key of ['<b>\u202e/a', '<b>\u202e/a', '<b>\u202e/b', 'small/a']) {
+    await put(`/sizes/${key}`, 'v'.repeat(10_160));
+  }
+
+  const page = await open('sizes?prefix=/sizes/');
+  const tile = (name) => page.locator('.treemap').getByRole('link', { name: `/sizes/${name},` });
+  const [large, small] = [await tile('<b>\\u202e/').boundingBox(), await tile('small/').boundingBox()];
+  assert.equal(((large.width * large.height) / (small.width * small.height)).toFixed(1), '3.0');
+  await tile('<b>\\u202e/').press('Enter');
+  await row(page, '/sizes/<b>\\u202e/a20.0 KiB67 %110.0 KiB10.0 KiB').waitFor();
+  await page.getByLabel('Path').getByRole('link', { name: '/sizes/' }).click();
+  await tile('small/a').click();
+  await page.waitForURL(/#\/key\?/);
+}
+
 /** A user with permission for one prefix can browse it, and is denied other keys. */
 export async function login(name, password) {
   // A user who dismisses the login dialog sees an explanation, and the dialog does not reopen by itself.
@@ -252,6 +269,7 @@ export async function widths() {
   const contents = {
     Members: 'tbody tr',
     Keys: '.keys li',
+    Sizes: '.sizes dl',
     Watch: 'form',
     'Leases and locks': 'tbody.known',
     'Users and roles': 'main p',

@@ -103,6 +103,8 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
             .Split(", ")[0] == endpoint,
             () => "the hash of the file is not that of the member");
         Assert.Equal(4, (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", path])).Split(", ").Length - 1);
+        string offline = await Command.OutputAsync(Programs.Etcdutl, ["du", member.DataDirectory]);
+        Assert.Equal((await member.Ctl.RunAsync("du")).Split("Database")[0], offline.Split("Database")[0]);
     }
 
     /// <summary>
