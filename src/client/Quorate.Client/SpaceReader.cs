@@ -13,11 +13,34 @@ internal static class SpaceReader
     private const int MaxPageKeys = 5000;
     private const int PageBytes = 4 << 20;
 
+    /// <summary>A large database that is not in the page cache takes longer than ordinary calls may.</summary>
+    private static readonly TimeSpan s_scanTimeout = TimeSpan.FromMinutes(5);
+
     /// <summary>Uses the first member that responds and has the service. If there is none, reads the keys of another.</summary>
-    /// <param name="members">One client for each endpoint.</param>
-    /// <param name="scanTimeout">The time limit for a member's scan. The other calls have that of their client.</param>
+    /// <param name="scanTimeout">The time limit for a member's scan; null for the default.</param>
     /// <exception cref="EtcdException">The request was refused, or no member can be reached.</exception>
-    public static async Task<SpaceResponse> ReadAsync(IReadOnlyList<EtcdClient> members, SpaceRequest request,
+    public static async Task<SpaceResponse> ReadAsync(EtcdClient client, SpaceRequest request, TimeSpan? scanTimeout,
+        CancellationToken cancellation)
+    {
+        List<EtcdClient> members = client.Options.Endpoints.Count <= 1 ? [client] : [.. client.Options.Endpoints.Select(Connect)];
+        try
+        {
+            return await ReadAnyAsync(members, request, scanTimeout ?? s_scanTimeout, cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            await Task.WhenAll(members.Except([client]).Select(member => member.DisposeAsync().AsTask())).ConfigureAwait(false);
+        }
+
+        EtcdClient Connect(string endpoint)
+        {
+            var member = new EtcdClient(client.Options with { Endpoints = [endpoint], MemberRefresh = null });
+            member.Connection.Token = client.Connection.Token;
+            return member;
+        }
+    }
+
+    private static async Task<SpaceResponse> ReadAnyAsync(IReadOnlyList<EtcdClient> members, SpaceRequest request,
         TimeSpan scanTimeout, CancellationToken cancellation)
     {
         Responder? withoutService = null;

@@ -46,6 +46,9 @@ internal sealed class HistorySizeScan
     /// <summary>Receives each key that has a counted revision.</summary>
     public SpaceTally? Tally { get; init; }
 
+    /// <summary>Spares the reading of the rows that it knows.</summary>
+    public ValueLengths? Lengths { get; init; }
+
     /// <summary>Whether a later compaction began before the last step ended.</summary>
     public bool SawCompaction { get; private set; }
 
@@ -123,6 +126,10 @@ internal sealed class HistorySizeScan
         if (revision.IsTombstone)
         {
             Add(Footprint.OfRevision(_keyLength, 0, isLive: false));
+        }
+        else if (Lengths?.Find(revision) is { } length)
+        {
+            Add(Footprint.OfRevision(_keyLength, length, revision == _live));
         }
         else if (rows.TryGetRow(revision.Main, revision.Sub, out Row row, finder))
         {

@@ -16,14 +16,17 @@ internal sealed class SpaceScan
     private readonly Keyspace _keyspace;
     private readonly SpaceRequest _request;
     private readonly IReadOnlyList<KeyRange> _ranges;
+    private readonly ValueLengths _lengths;
     private SpaceTally _tally;
     private HistorySizeScan _scan;
     private int _attempt = 1;
 
     /// <param name="ranges">The parts of the request's prefix to count, in order.</param>
-    public SpaceScan(Keyspace keyspace, SpaceRequest request, IReadOnlyList<KeyRange> ranges)
+    /// <param name="cachedRows">The capacity of its <see cref="ValueLengths"/>. It affects only the speed.</param>
+    public SpaceScan(Keyspace keyspace, SpaceRequest request, IReadOnlyList<KeyRange> ranges, int cachedRows)
     {
         (_keyspace, _request, _ranges) = (keyspace, request, ranges);
+        _lengths = new ValueLengths(keyspace, cachedRows);
         (_tally, _scan) = Start();
     }
 
@@ -34,6 +37,11 @@ internal sealed class SpaceScan
     /// <exception cref="EtcdException">A received snapshot has interrupted the last attempt.</exception>
     public bool Step(int items = HistorySizeScan.ItemsPerStep)
     {
+        if (_lengths.Fill(items))
+        {
+            return true;
+        }
+
         bool hasMore = _scan.Step(items);
         if ((_scan.SawCompaction || _scan.SawReplacement) && _attempt < MaxAttempts)
         {
@@ -61,6 +69,6 @@ internal sealed class SpaceScan
     private (SpaceTally, HistorySizeScan) Start()
     {
         var tally = new SpaceTally(_request);
-        return (tally, new HistorySizeScan(_keyspace, _ranges) { Tally = tally });
+        return (tally, new HistorySizeScan(_keyspace, _ranges) { Tally = tally, Lengths = _lengths });
     }
 }

@@ -22,6 +22,7 @@ internal static class ConsoleRoutes
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
+        ["sizes"] = new(SizesRoute.MeasureAsync),
         ["relay"] = new(RelayRoute.CallAsync),
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),

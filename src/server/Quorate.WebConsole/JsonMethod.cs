@@ -16,12 +16,13 @@ internal sealed class JsonMethod(MethodDescriptor descriptor)
     [
         RpcReflection.Descriptor, Protocol.Locks.LockReflection.Descriptor, Protocol.Elections.ElectionReflection.Descriptor,
         Protocol.Tenants.LimitsReflection.Descriptor, Protocol.Observing.CallsReflection.Descriptor,
+        Protocol.SpaceUse.SpaceReflection.Descriptor,
     ];
 
     private static readonly string[] s_reads =
     [
         "Range", "Watch", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status", "Hash", "HashKV", "Snapshot", "AuthStatus",
-        "UserGet", "UserList", "RoleGet", "RoleList", "Leader", "Observe", "LimitList", "CallList", "CallLoad",
+        "UserGet", "UserList", "RoleGet", "RoleList", "Leader", "Observe", "LimitList", "CallList", "CallLoad", "SpaceUsage",
     ];
 
     private static readonly Dictionary<string, JsonMethod> s_byPath = s_files.SelectMany(file => file.Services)

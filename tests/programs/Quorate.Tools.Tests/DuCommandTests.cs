@@ -20,11 +20,11 @@ public sealed class DuCommandTests
         (int code, string output, _) = await InProcessEtcdctl.RunAsync(["du", "--limit=2", "--endpoints", old.Endpoint]);
         Assert.Equal(0, code);
         Assert.Equal("""
-               SIZE SHARE      KEYS     LIVE  HISTORY  LARGEST PREFIXES
-             8.5 kB  100%       100   8.5 kB        -  (all keys)
-             8.5 kB  100%       100   8.5 kB        -    /registry/events/
-             7.7 kB   90%        90   7.7 kB        -      /registry/events/b/
-              850 B   10%        10    850 B        -      (the rest)
+            SIZE    SHARE  KEYS  LIVE    HISTORY  LARGEST PREFIXES
+            8.5 kB  100%   100   8.5 kB  -        (all keys)
+            8.5 kB  100%   100   8.5 kB  -          /registry/events/
+            7.7 kB  90%    90    7.7 kB  -            /registry/events/b/
+            850 B   10%    10    850 B   -            (the rest)
             """, output.Split("\n\n")[0]);
         Assert.Contains("at revision 7: 50 kB, with 20 kB in use and 30 kB of free space", output);
         Assert.Contains("Not covered: overwritten and deleted values", output);

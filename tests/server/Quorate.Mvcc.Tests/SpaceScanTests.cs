@@ -36,8 +36,8 @@ public sealed class SpaceScanTests : IDisposable
                 Depth = random.Next(3),
                 Limit = random.Next(1, 30),
             };
-            SpaceScan scan = Start(request);
-            for (int step = 0, disturbed = random.Next(20); scan.Step(20); step++)
+            SpaceScan scan = Start(request, cachedRows: random.Next(3) * 200);
+            for (int step = 0, disturbed = random.Next(40); scan.Step(20); step++)
             {
                 Change(random);
                 if (step == disturbed)
@@ -103,6 +103,17 @@ public sealed class SpaceScanTests : IDisposable
             Run(Start(new SpaceRequest())).Prefixes.Select(row => (row.Name.Length, row.NameTruncated, row.LiveBytes)));
     }
 
+    [Fact]
+    public void Rows_that_do_not_fit_the_cache_are_counted_too()
+    {
+        IEnumerable<RequestOp> puts = Enumerable.Range(1000, 2100).Select(number =>
+            new RequestOp { RequestPut = new PutRequest { Key = TestStore.Bytes($"{number}") } });
+        _store.Keyspace.Txn(new TxnRequest { Success = { puts } });
+        _store.Put("tiny", "v");
+        _store.Put("huge", new string('v', 3_000_000));
+        Assert.Equal((2102 * 68) + 3_000_001, Run(Start(new SpaceRequest(), cachedRows: 5000)).Total.LiveBytes);
+    }
+
     private static string NameOf(SpaceRow row) => row.Name.ToStringUtf8();
 
     private static long SizeOf(SpaceRow row) => row.LiveBytes + row.HistoryBytes;
@@ -129,13 +140,14 @@ public sealed class SpaceScanTests : IDisposable
         HistoryBytes = rows.Sum(row => row.HistoryBytes),
     };
 
-    private SpaceScan Start(SpaceRequest request) => new(_store.Keyspace, request, [SpaceScan.RangeOf(request)]);
+    private SpaceScan Start(SpaceRequest request, int cachedRows = 0) =>
+        new(_store.Keyspace, request, [SpaceScan.RangeOf(request)], cachedRows);
 
     private SpaceResponse Run(SpaceScan scan)
     {
-        for (int step = 0; scan.Step(1); step++)
+        for (int step = 0; scan.Step(); step++)
         {
-            Assert.InRange(step, 0, 20);
+            Assert.InRange(step, 0, 100);
         }
 
         return scan.Finish(_store.Backend);

@@ -51,29 +51,19 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
 
     private string Grid(string title, IEnumerable<string[]> lines)
     {
-        string[] header = ["SIZE", "SHARE", "KEYS", "LIVE", "HISTORY", title];
-        if (format == "simple")
-        {
-            return string.Concat(lines.Prepend(header).Select(cells =>
-                $"{cells[0],7} {cells[1],5} {cells[2],9} {cells[3],8} {cells[4],8}  {cells[5]}\n"));
-        }
-
-        var table = new Table(header);
+        var table = new Table("SIZE", "SHARE", "KEYS", "LIVE", "HISTORY", title);
         foreach (string[] cells in lines)
         {
             table.Add(cells);
         }
 
-        return table.ToString();
+        return format == "simple" ? table.ToColumns() : table.ToString();
     }
 
-    /// <summary>Quotes names that need escapes, and those with spaces, which could pass for a remark.</summary>
     private string NameOf(SpaceRow row)
     {
-        string quoted = GoText.Quote(row.Name.Span);
-        string text = quoted.AsSpan().ContainsAny('\\', ' ') ? quoted : quoted[1..^1];
-        return (isHex ? string.Concat(row.Name.Select(each => $"\\x{each:x2}")) : text)
-            + (row.NameTruncated ? " (truncated)" : "");
+        string cut = row.NameTruncated ? "..." : "";
+        return isHex ? string.Concat(row.Name.Select(each => $"\\x{each:x2}")) + cut : GoText.Plain(row.Name.Span);
     }
 
     private IEnumerable<string> Notes()

@@ -26,7 +26,9 @@ export function divide(sizes, { x, y, width, height }) {
     for (const area of strip) {
       const length = area / thickness;
       tiles.push(
-        isColumn ? { x, y: y + offset, width: thickness, height: length } : { x: x + offset, y, width: length, height: thickness },
+        isColumn
+          ? { x, y: y + offset, width: thickness, height: length }
+          : { x: x + offset, y, width: length, height: thickness },
       );
       offset += length;
     }

@@ -1,5 +1,5 @@
-import { call } from '../parts/api.js';
-import { compare, fromBase64, fromParameter, preview, size, toBase64, toBytes, toParameter } from '../parts/bytes.js';
+import { backend } from '../parts/api.js';
+import { compare, fromBase64, fromParameter, preview, size, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h } from '../parts/dom.js';
 import { go, link } from '../parts/route.js';
@@ -19,12 +19,11 @@ import { divide, sum } from '../parts/treemap.js';
  * @property {Entry[]} children
  */
 
-const LIMIT = 100;
 const LISTED = 20;
 const SHOWN_BYTES = 120;
 const HUES = [225, 165, 75, 305, 20, 265, 125];
 
-/** In pixels: the height of a tile's label, the space around its children, and the least side of a tile that has either. */
+/** In pixels: the height of a tile's label, the space around its children, and the least side of a tile with children. */
 const LABEL = 26;
 const MARGIN = 4;
 const LEAST = 60;
@@ -46,8 +45,7 @@ export async function view(page, parameters, signal) {
   );
   told('du', ...(state.separator ? [`--separator=${separator}`] : []), ...(prefix.length ? [prefix] : []));
 
-  const request = { prefix: toBase64(prefix), separator: toBase64(toBytes(separator)), limit: LIMIT };
-  const usage = await call('/v3/space/usage', request, { signal }).catch((error) => {
+  const usage = await backend('sizes', { prefix: toBase64(prefix), separator }, { signal }).catch((error) => {
     fill(summary);
     fill(result, h('p', { class: 'fault', role: 'alert' }, error.message));
   });
@@ -107,7 +105,9 @@ function toTree(usage, state) {
   const entryOf = (row, isKey) => {
     const name = fromBase64(row.name);
     const history = Number(row.history_bytes ?? 0);
-    const target = isKey ? link('key', { ...state, key: toParameter(name) }) : link('sizes', { ...state, prefix: toParameter(name) });
+    const target = isKey
+      ? link('key', { ...state, key: toParameter(name) })
+      : link('sizes', { ...state, prefix: toParameter(name) });
     return {
       name,
       isTruncated: Boolean(row.name_truncated),
@@ -152,7 +152,9 @@ const percent = (part, whole) => `${Math.round((100 * part) / whole)} %`;
  * @returns {HTMLElement[]}
  */
 function tiles(parent, box, hue) {
-  const shown = largestFirst(parent.children).filter(({ bytes }) => (bytes / parent.bytes) * box.width * box.height >= LABEL ** 2);
+  const shown = largestFirst(parent.children).filter(
+    ({ bytes }) => (bytes / parent.bytes) * box.width * box.height >= LABEL ** 2,
+  );
   const sizes = shown.map(({ bytes }) => bytes);
   const rest = parent.bytes - sum(sizes);
   return divide(rest > 0 ? [...sizes, rest] : sizes, box).flatMap((place, index) => {
@@ -166,7 +168,11 @@ function tiles(parent, box, hue) {
 
     const title = `${preview(entry.name, SHOWN_BYTES)}, ${size(entry.bytes)}`;
     const name = preview(entry.name.subarray(parent.name.length), SHOWN_BYTES);
-    const tile = h('a', { href: entry.href, title, 'aria-label': title }, h('span', {}, h('bdi', {}, name), ` ${size(entry.bytes)}`));
+    const tile = h(
+      'a',
+      { href: entry.href, title, 'aria-label': title },
+      h('span', {}, h('bdi', {}, name), ` ${size(entry.bytes)}`),
+    );
     const { x, y, width, height } = place;
     const inner = { x: x + MARGIN, y: y + LABEL, width: width - 2 * MARGIN, height: height - LABEL - MARGIN };
     const inside = Math.min(width, height) >= LEAST ? tiles(entry, inner, shown.length > 1 ? ownHue : hue) : [];
@@ -186,7 +192,7 @@ function placed(tile, { x, y, width, height }, hue, history) {
   Object.assign(tile.style, { left: `${x}px`, top: `${y}px`, width: `${width}px`, height: `${height}px` });
   tile.style.setProperty('--hue', String(hue));
   tile.style.setProperty('--history', `${100 * history}%`);
-  tile.classList.toggle('small', width < LEAST || height < LABEL);
+  tile.classList.toggle('small', width < 1.5 * LABEL || height < LABEL);
   return tile;
 }
 

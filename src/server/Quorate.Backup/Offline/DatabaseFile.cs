@@ -73,7 +73,8 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
     /// <exception cref="BackupException">The file is missing or damaged.</exception>
     public SpaceResponse Measure(SpaceRequest request) => Read((keyspace, backend) =>
     {
-        var scan = new SpaceScan(keyspace, request, [SpaceScan.RangeOf(request)]);
+        KeyRange[] ranges = [SpaceScan.RangeOf(request)];
+        var scan = new SpaceScan(keyspace, request, ranges, ValueLengths.CapacityFor(keyspace, ranges));
         while (scan.Step())
         {
             // Nobody else waits for a turn.

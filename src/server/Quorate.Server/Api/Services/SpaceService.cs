@@ -15,6 +15,8 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
     /// <summary>The memory for one prefix and one key of the response, as objects and encoded.</summary>
     private const int BytesPerRow = 4 * Footprint.MaxNameBytes;
 
+    private int _running;
+
     public override async Task<SpaceResponse> SpaceUsage(SpaceRequest request, ServerCallContext context)
     {
         IMember member = services.Member;
@@ -22,28 +24,50 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
         SpaceTally.Check(request);
         KeyRange whole = SpaceScan.RangeOf(request);
         List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
-
-        // The scan also holds one key, which can be as large as a request.
-        long memory = (long)member.Options.MaxRequestBytes + (SpaceTally.LimitOf(request) * BytesPerRow);
-        await ((context as ClientCall)?.AdmitAsync(memory) ?? Task.CompletedTask).ConfigureAwait(false);
-        var scan = new SpaceScan(member.Keyspace, request, parts);
-        Job job = services.AccountOf(context).StartJob();
-        do
-        {
-            await job.TurnAsync();
-            context.CancellationToken.ThrowIfCancellationRequested();
-        }
-        while (scan.Step());
+        SpaceResponse response = await ScanAsync(request, parts, context).ConfigureAwait(false);
 
         // The scan may have seen keys that were written after the caller lost a permission.
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         parts.ForEach(part => member.Auth.CheckRange(caller, ByteString.CopyFrom(part.Start), ByteString.CopyFrom(part.End)));
 
-        SpaceResponse response = scan.Finish(member.Backend);
         services.Fill(response.Header);
         response.Restricted = parts[0] != whole;
         response.Quota = Math.Max(0, member.Quota);
         response.QuotaUsed = member.Backend.QuotaSize;
         return response;
+    }
+
+    private async Task<SpaceResponse> ScanAsync(SpaceRequest request, List<KeyRange> parts, ServerCallContext context)
+    {
+        IMember member = services.Member;
+        if (context is ClientCall call)
+        {
+            // The scan also holds one key, which is rarely large.
+            long result = SpaceTally.LimitOf(request) * BytesPerRow;
+            await call.AdmitAsync(result + member.Options.MaxRequestBytes).ConfigureAwait(false);
+            call.Memory.Charge(result);
+        }
+
+        Account account = services.AccountOf(context);
+        using Reservation cache = account.Reserve(null);
+        try
+        {
+            // Only one scan at a time gets a cache, because the budget cannot take its memory back.
+            int rows = Interlocked.Increment(ref _running) == 1 ? ValueLengths.CapacityFor(member.Keyspace, parts) : 0;
+            var scan = new SpaceScan(member.Keyspace, request, parts, cache.TryAdd(rows * ValueLengths.BytesPerRow) ? rows : 0);
+            Job job = account.StartJob();
+            do
+            {
+                await job.TurnAsync();
+                context.CancellationToken.ThrowIfCancellationRequested();
+            }
+            while (scan.Step());
+
+            return scan.Finish(member.Backend);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _running);
+        }
     }
 }
