@@ -83,7 +83,8 @@ public sealed class AuditLogTests
 
     private static FinishedCall Put(int revision) => new(Caller.None, "Put", []) { Revision = revision };
 
-    private AuditLog Open(Output output) => new(output, "m", new EtcdLog(LogLevel.Warn, [], isConsole: false, _time), _time);
+    private AuditLog Open(Output output) =>
+        new(output, "m", new EtcdLog(LogLevel.Warn, Array.Empty<string>(), isConsole: false, _time), _time);
 
     private sealed class Output(Action beforeWrite) : IAuditOutput
     {
