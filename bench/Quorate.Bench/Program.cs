@@ -21,7 +21,7 @@ string? chart = args is ["--chart", string file, ..] ? file : null;
 args = chart is null ? args : args[2..];
 Row[] known =
 [
-    .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
+    .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. ObservingRows.All,
     .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--chart")

@@ -10,6 +10,9 @@ namespace Quorate.Bench;
 /// <summary>A cluster of one program on loopback addresses, and what its processes cost (from /proc).</summary>
 public sealed partial class ServerUnderTest : IDisposable
 {
+    /// <summary>In a flag, stands for the data directory of each member.</summary>
+    public const string OwnDirectory = "{directory}";
+
     private static int s_count;
 
     private readonly string _program = "";
@@ -72,7 +75,8 @@ public sealed partial class ServerUnderTest : IDisposable
             "--listen-client-urls", Tls.Url(address, 2379), "--advertise-client-urls", Tls.Url(address, 2379),
             "--listen-peer-urls", Tls.Url(address, 2380), "--initial-advertise-peer-urls", Tls.Url(address, 2380),
             .. clusterFlags, "--quota-backend-bytes", $"{200L << 30}",
-            "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log", .. _flags,
+            "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log",
+            .. _flags.Select(flag => flag.Replace(OwnDirectory, DirectoryOf(index), StringComparison.Ordinal)),
             .. Tls.Current?.MemberFlags(DirectoryOf(index), address) ?? [],
         ])
         {
@@ -169,6 +173,11 @@ public sealed partial class ServerUnderTest : IDisposable
         return TimeSpan.FromTicks(_processes.Sum(process => process.TotalProcessorTime.Ticks));
     }
 
+    /// <summary>The same for the threads with a name.</summary>
+    public TimeSpan CpuTimeOfThread(string name) => TimeSpan.FromTicks(_processes.Sum(process => process.Threads
+        .Cast<ProcessThread>().Where(thread => File.ReadAllText($"/proc/{process.Id}/task/{thread.Id}/comm") == name + "\n")
+        .Sum(thread => thread.TotalProcessorTime.Ticks)));
+
     /// <summary>The first member's resident memory without the page cache, in MiB: what the system cannot reclaim.</summary>
     public double OwnMiB() => MiBOf(_processes[0], "RssAnon");
 
@@ -176,7 +185,7 @@ public sealed partial class ServerUnderTest : IDisposable
     public double SumMiB(string field) => _processes.Sum(process => MiBOf(process, field));
 
     /// <summary>Runs the <c>etcdctl</c> in the program's folder. Throws an <see cref="IOException"/> if it fails.</summary>
-    public void RunEtcdctl(params string[] arguments)
+    public string RunEtcdctl(params string[] arguments)
     {
         string program = Path.Combine(Path.GetDirectoryName(_program)!, "etcdctl");
         string[] files = Tls.Current is null ? [] : Tls.ClientFlags(DirectoryOf(0));
@@ -185,12 +194,9 @@ public sealed partial class ServerUnderTest : IDisposable
             RedirectStandardOutput = true,
         };
         using Process command = Process.Start(start)!;
-        command.StandardOutput.ReadToEnd();
+        string output = command.StandardOutput.ReadToEnd();
         command.WaitForExit();
-        if (command.ExitCode != 0)
-        {
-            throw new IOException($"{program} has ended with {command.ExitCode}");
-        }
+        return command.ExitCode == 0 ? output : throw new IOException($"{program} has ended with {command.ExitCode}");
     }
 
     public void Dispose()
