@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Members;
 using Quorate.Protocol;
@@ -58,9 +57,10 @@ internal static class MemberRoutes
 
     public static async Task<JsonObject> ReplaceAsync(ConsoleCall call)
     {
-        // A replacement may wait for a long time before its first change.
         ulong id = call.MemberId();
         MemberListResponse list = await ReadMembersAsync(call);
+
+        // A replacement may wait for a long time before its first change is refused.
         if (!await call.Caller.IsRootAsync())
         {
             throw EtcdErrors.PermissionDenied;
@@ -76,13 +76,8 @@ internal static class MemberRoutes
         return [];
     }
 
-    public static async Task<MemberListResponse> ReadMembersAsync(ConsoleCall call)
-    {
-        MemberListResponse list = await call.Client.CallAsync((calls, options) =>
-            new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true, call.Cancellation);
-        return list.Header is not null ? list
-            : throw new EtcdException(StatusCode.FailedPrecondition, "a gRPC proxy does not list the members");
-    }
+    public static Task<MemberListResponse> ReadMembersAsync(ConsoleCall call) =>
+        ClusterObserver.ListMembersAsync(call.Client.Connection, call.Cancellation);
 
     private static MemberInfo[] Sort(IEnumerable<Member> members) =>
         [.. members.Select(MemberInfo.Of).OrderBy(member => member.Name, StringComparer.Ordinal)];

@@ -158,11 +158,13 @@ function askForNewcomer(title, effect, proposedName, actions) {
   return ask(title, (close) => {
     const submit = async (/** @type {SubmitEvent} */ event) => {
       event.preventDefault();
+      event.submitter?.toggleAttribute('disabled', true);
       try {
         const newcomer = { name: name.value, peerUrl: peer.value, clientUrl: client.value, isLearner: learner.checked };
         close({ name: name.value, ...(await actions[event.submitter?.textContent ?? ''](newcomer)) });
       } catch (error) {
         fill(fault, /** @type {Error} */ (error).message);
+        event.submitter?.toggleAttribute('disabled', false);
       }
     };
     const main = isReplacement ? 'danger' : 'main';

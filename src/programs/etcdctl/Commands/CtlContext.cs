@@ -110,13 +110,13 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     /// <summary>Creates a client that outlives outages: it logs in when it needs to, and does not wait for members.</summary>
     public async Task<EtcdClient> CreateLastingClientAsync() =>
-        new(Connection.ToOptions(await TargetsAsync().ConfigureAwait(false)) with { CallTimeout = CommandTimeout });
+        CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), waits: false);
 
-    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets)
+    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets, bool waits = true)
     {
         EtcdClientOptions options = connection.ToOptions(targets);
         Watch(targets, (FileTlsOptions?)options.Tls);
-        return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = true });
+        return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = waits });
     }
 
     /// <summary>Connects, makes one call, and returns the response.</summary>

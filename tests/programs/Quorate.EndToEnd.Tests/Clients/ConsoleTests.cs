@@ -72,7 +72,8 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, "quietLog secret", "login ann secret", "refusedWrite ann secret", "token ann secret",
-            "ordinaryUser ann secret", "permissions secret", "snapshot secret", $"joinAndOutage secret {Host.Loopback().Address}");
+            "ordinaryUser ann secret", "permissions secret", "snapshot secret",
+            $"joinAndOutage secret {Host.Loopback().Address}");
     }
 
     [Fact]

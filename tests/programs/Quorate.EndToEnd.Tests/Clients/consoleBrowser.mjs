@@ -72,7 +72,8 @@ export async function open(place, { from = `${base}/console/`, ...options } = {}
 
 /** Runs etcdctl console until this script exits, and returns its URL. */
 export async function serve(...flags) {
-  const child = spawn('etcdctl', ['console', ...flags], { env, stdio: ['ignore', 'pipe', 'inherit'] });
+  const words = ['console', '--dial-timeout=30s', '--command-timeout=30s', ...flags];
+  const child = spawn('etcdctl', words, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   process.on('exit', () => child.kill());
   return String(await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])).trim();
 }

@@ -99,10 +99,12 @@ export async function joinAndOutage(password, address) {
   const page = await open('members');
   await logIn(page, 'root', password);
   await page.getByText('led by m1').waitFor();
-  for (let entries = 0; entries < 20; entries++) {
-    await call('/v3/auth/authenticate', { name: 'root', password });
-  }
 
+  // The member keeps a short log whole, and would send that instead of a snapshot.
+  await page.evaluate(async () => {
+    const { call } = await import('/console/parts/api.js');
+    await Promise.all(Array.from({ length: 300 }, () => call('/v3/kv/put', { key: btoa('/filler') })));
+  });
   const urls = `--listen-peer-urls=http://${address}:2380 --listen-client-urls=http://${address}:2379`;
   const second = start(`etcd --name=m2 --join=${base} --join-user=root:${password} ${urls} --log-level=error`);
   await row(page, 'm2').getByText('follower').waitFor();
