@@ -23,6 +23,7 @@ const views = {
   users: { title: 'Users and roles', load: () => import('./views/users.js') },
   limits: { title: 'Limits', load: () => import('./views/limits.js') },
   load: { title: 'Load', load: () => import('./views/load.js') },
+  calls: { title: 'Calls', load: () => import('./views/calls.js') },
   maintenance: { title: 'Maintenance', load: () => import('./views/maintenance.js') },
 };
 

@@ -11,6 +11,9 @@ namespace Quorate.WebConsole;
 internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Action<JsonObject> Report,
     CancellationToken Cancellation)
 {
+    /// <summary>Sends progress that the page must not miss, and waits until the connection has accepted it.</summary>
+    public required Func<JsonObject, Task> SendAsync { get; init; }
+
     public EtcdClient Client => Caller.Client;
 
     /// <summary>Returns a field as text; empty if it is missing.</summary>

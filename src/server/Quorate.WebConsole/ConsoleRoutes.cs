@@ -1,4 +1,4 @@
-using System.Text;
+using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Threading.Channels;
@@ -14,6 +14,7 @@ internal static class ConsoleRoutes
     public const string Prefix = "/quorate/console/";
 
     private const int MaxRequestBytes = 64 * 1024;
+    private const int MaxBulkRequestBytes = 16 * 1024 * 1024;
     private const int MaxWaitingLines = 64;
 
     /// <summary>Empty lines keep proxies from closing the connection, and only a write shows that a page has gone.</summary>
@@ -28,6 +29,10 @@ internal static class ConsoleRoutes
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
+        ["top"] = new(CallRoutes.TopAsync),
+        ["calls"] = new(CallRoutes.ListAsync),
+        ["undo/plan"] = new(UndoRoutes.PlanAsync, IsBulk: true),
+        ["undo/write"] = new(UndoRoutes.WriteAsync, Writes: true, IsBulk: true),
     };
 
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>
@@ -42,14 +47,9 @@ internal static class ConsoleRoutes
                 throw ConsoleErrors.ReadOnly();
             }
 
-            using var body = JsonDocument.Parse(await ReadAsync(input, MaxRequestBytes, cancellation));
-            if (body.RootElement.ValueKind != JsonValueKind.Object)
-            {
-                throw new FormatException("the request is not a JSON object");
-            }
-
-            JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
-            await output.WriteAsync(ToLine("result", result), cancellation);
+            await (route.IsBulk
+                ? BulkQueue.RunAsync(caller, limit => ServeAsync(route, caller, input, output, limit), cancellation)
+                : ServeAsync(route, caller, input, output, cancellation));
         }
         catch (Exception error) when (ConsoleErrors.IsForPage(error))
         {
@@ -75,21 +75,39 @@ internal static class ConsoleRoutes
         return body.ToArray();
     }
 
+    private static async Task ServeAsync(Route route, ConsoleCaller caller, Stream input, Stream output,
+        CancellationToken cancellation)
+    {
+        int limit = route is { IsBulk: true, Writes: true } ? MaxBulkRequestBytes : MaxRequestBytes;
+        using var body = JsonDocument.Parse(await ReadAsync(input, limit, cancellation));
+        if (body.RootElement.ValueKind != JsonValueKind.Object)
+        {
+            throw new FormatException("the request is not a JSON object");
+        }
+
+        JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
+        await output.WriteAsync(ToLine("result", result), cancellation);
+    }
+
     private static async Task<JsonObject> RunAsync(Route route, ConsoleCaller caller, JsonElement body, Stream output,
         CancellationToken cancellation)
     {
-        var lines = Channel.CreateBounded<byte[]>(MaxWaitingLines);
+        var lines = Channel.CreateBounded<Line>(MaxWaitingLines);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        await using var heartbeat = new Timer(_ => lines.Writer.TryWrite([(byte)'\n']), null, s_heartbeat, s_heartbeat);
+        await using var heartbeat = new Timer(_ => lines.Writer.TryWrite(new("\n"u8.ToArray())), null, s_heartbeat, s_heartbeat);
         Task<JsonObject> running = route.RunAsync(
-            new ConsoleCall(caller, body, progress => lines.Writer.TryWrite(ToLine("progress", progress)), ended.Token));
+            new ConsoleCall(caller, body, progress => lines.Writer.TryWrite(new(ToLine("progress", progress))), ended.Token)
+            {
+                SendAsync = progress => SendAsync(ToLine("progress", progress)),
+            });
         Task finished = running.ContinueWith(_ => lines.Writer.Complete(), TaskScheduler.Default);
         try
         {
-            await foreach (byte[] line in lines.Reader.ReadAllAsync(cancellation))
+            await foreach (Line line in lines.Reader.ReadAllAsync(cancellation))
             {
-                await output.WriteAsync(line, cancellation);
+                await output.WriteAsync(line.Bytes, cancellation);
                 await output.FlushAsync(cancellation);
+                line.Sent?.SetResult();
             }
         }
         finally
@@ -99,10 +117,29 @@ internal static class ConsoleRoutes
         }
 
         return await running;
+
+        async Task SendAsync(ReadOnlyMemory<byte> bytes)
+        {
+            var sent = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            await lines.Writer.WriteAsync(new Line(bytes, sent), ended.Token);
+            await sent.Task.WaitAsync(ended.Token);
+        }
     }
 
-    private static byte[] ToLine(string kind, JsonObject value) =>
-        Encoding.UTF8.GetBytes($"{{\"{kind}\":{value.ToJsonString()}}}\n");
+    private static ReadOnlyMemory<byte> ToLine(string kind, JsonObject value)
+    {
+        var line = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(line))
+        {
+            new JsonObject { [kind] = value }.WriteTo(json);
+        }
 
-    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, bool Writes = false);
+        line.Write("\n"u8);
+        return line.WrittenMemory;
+    }
+
+    /// <param name="IsBulk">Whether it holds values, and so runs in the <see cref="BulkQueue"/>.</param>
+    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, bool Writes = false, bool IsBulk = false);
+
+    private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

@@ -52,6 +52,19 @@ export const facts = (list) =>
   h('dl', {}, ...list.filter(([, fact]) => fact).map(([title, fact]) => h('div', {}, h('dt', {}, title), h('dd', {}, fact))));
 
 /**
+ * A list to select from.
+ *
+ * @param {Record<string, string>} titles By value.
+ * @param {string} chosen
+ */
+export const choice = (titles, chosen) =>
+  h(
+    'select',
+    {},
+    Object.entries(titles).map(([value, title]) => h('option', { value, selected: value === chosen }, title)),
+  );
+
+/**
  * Replaces what an element holds.
  *
  * @param {Element} element

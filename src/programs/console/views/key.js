@@ -1,5 +1,6 @@
 import { call, range, stream, writeIfUnchanged } from '../parts/api.js';
 import { fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
+import { drawCalls } from '../parts/calls.js';
 import { toHexId } from '../parts/cluster.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
@@ -21,6 +22,7 @@ export async function view(page, parameters, signal) {
   const separator = parameters.get('separator') || '/';
   const news = h('p', { class: 'news', role: 'status' });
   const now = h('section', {});
+  const calls = h('section', { class: 'calls' });
   const past = h('section', { class: 'history' });
   const self = link('key', { key: toParameter(key) });
   page.append(
@@ -51,6 +53,9 @@ export async function view(page, parameters, signal) {
       : '',
     news,
     now,
+    h('h2', {}, 'Who changed it'),
+    calls,
+    h('a', { href: link('calls', { key: toParameter(key), exact: true }) }, 'All recorded calls on this key'),
     past,
   );
 
@@ -64,6 +69,7 @@ export async function view(page, parameters, signal) {
     );
   }
 
+  void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true });
   await drawPast(past, key, pair, known, signal);
   if (!revision && !signal.aborted) {
     follow(news, key, found.revision + 1, signal);

@@ -1,10 +1,10 @@
 import { extra } from '../parts/api.js';
-import { size, toParameter, fromBase64, show } from '../parts/bytes.js';
+import { size } from '../parts/bytes.js';
 import { metrics, series } from '../parts/cluster.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { told } from '../parts/command.js';
 import { plot } from '../parts/plot.js';
-import { link } from '../parts/route.js';
+import { drawTop } from '../parts/top.js';
 
 /**
  * One look at the member. What is counted from its start on is given as such; the page draws the differences.
@@ -29,12 +29,13 @@ const OWN_INTERVAL = 2000;
 const HOUR = 1800;
 
 /** @type {import('../main.js').View} */
-export async function view(page, _, signal) {
+export async function view(page, parameters, signal) {
   const plots = h('div', { class: 'plots' });
-  const hot = h('section');
+  const top = h('section', { class: 'calls' });
   const hint = h('p', { class: 'hint' });
-  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), hint, plots, hot);
+  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), top, h('h2', {}, 'This member'), hint, plots);
   told('endpoint', 'status', '--write-out=table');
+  drawTop(top, parameters, signal);
   /** @type {Sample[]} */
   let own = [];
   const keepsHistory = (await extra('/quorate/load', signal)) !== null;
@@ -56,7 +57,6 @@ export async function view(page, _, signal) {
       }
 
       draw(plots, record?.samples ?? own);
-      drawHot(hot, record?.prefixes ?? []);
     },
     keepsHistory ? INTERVAL : OWN_INTERVAL,
     signal,
@@ -131,53 +131,5 @@ function draw(place, samples) {
     ),
     plot('Memory', times, [{ name: 'resident', values: value('memory') }], size),
     plot('Watchers', times, [{ name: 'watchers', values: value('watchers') }], (each) => String(Math.round(each))),
-  );
-}
-
-/**
- * @param {HTMLElement} place
- * @param {{ prefix: string, reads: number, writes: number, bytes: number }[]} prefixes
- */
-function drawHot(place, prefixes) {
-  /** @type {['reads' | 'writes' | 'bytes', string][]} */
-  const orders = [
-    ['reads', 'Most read'],
-    ['writes', 'Most written'],
-    ['bytes', 'Most bytes'],
-  ];
-  fill(
-    place,
-    prefixes.length > 0 && [
-      h('h2', {}, 'Hot prefixes'),
-      h('p', { class: 'hint' }, 'Of the last hour; one call in 16 is counted, so the numbers are estimates.'),
-      h(
-        'div',
-        { class: 'plots' },
-        ...orders.map(([order, title]) =>
-          h(
-            'section',
-            {},
-            h('h3', {}, title),
-            h(
-              'ol',
-              { class: 'rows' },
-              ...[...prefixes]
-                .sort((left, right) => right[order] - left[order])
-                .filter((each) => each[order] > 0)
-                .slice(0, 10)
-                .map((each) => {
-                  const prefix = fromBase64(each.prefix);
-                  return h(
-                    'li',
-                    {},
-                    h('a', { href: link('keys', { prefix: toParameter(prefix) }) }, h('bdi', {}, show(prefix) || 'all keys')),
-                    h('span', { class: 'about' }, order === 'bytes' ? size(each.bytes) : each[order].toLocaleString('en')),
-                  );
-                }),
-            ),
-          ),
-        ),
-      ),
-    ],
   );
 }

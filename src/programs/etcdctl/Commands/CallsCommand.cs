@@ -1,6 +1,6 @@
 using Google.Protobuf;
+using Quorate.Admin.Observing;
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Observing;
 using Quorate.Protocol.Observing;
@@ -32,26 +32,9 @@ internal static class CallsCommand
     {
         CallListRequest request = RequestOf(context);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        Task<string[]> causes = request.Kinds is [Kind.Slow] ? FindCausesAsync(client) : Task.FromResult<string[]>([]);
-        var output = new CallsOutput(await MemberSurvey.AskAsync(client.Connection,
-            (calls, options) => new Calls.CallsClient(calls).CallListAsync(request, options), response => response.Header,
-            CancellationToken.None).ConfigureAwait(false), request, context.Printer);
-        output.Print(await causes.ConfigureAwait(false));
+        CallsReport report = await CallsReport.ReadAsync(client, request, CancellationToken.None).ConfigureAwait(false);
+        new CallsOutput(report, context.Printer).Print();
         return ExitCodes.Success;
-    }
-
-    /// <summary>Any fault of a member can slow the cluster down, because the quorum must then wait for the others.</summary>
-    private static async Task<string[]> FindCausesAsync(EtcdClient client)
-    {
-        try
-        {
-            ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
-            return [.. verdict.Concerns.Where(concern => concern.IsFault).Select(concern => concern.ToString())];
-        }
-        catch (EtcdException error)
-        {
-            return [$"The members' disks and links could not be checked: {Cells.Text(error.Message)}."];
-        }
     }
 
     private static CallListRequest RequestOf(CtlContext context)
@@ -100,16 +83,11 @@ internal static class CallsCommand
         return context.Arguments.Count == 0 ? null : context.Arguments[0];
     }
 
-    private static IEnumerable<Kind> KindsOf(FlagSet flags, bool isFiltered) => flags.List("kind") switch
+    private static Kind[] KindsOf(FlagSet flags, bool isFiltered) => flags.List("kind") switch
     {
         [] when flags.Boolean("slow") => [Kind.Slow],
         [] when !isFiltered => [Kind.Delete, Kind.Admin],
-        ["all"] => [],
-        var names => names.Select(KindOf),
+        var names => CallsReport.ParseKinds(names)
+            ?? throw CommandException.BadArguments("--kind must be all, or a list of write, delete, admin, failed and slow"),
     };
-
-    private static Kind KindOf(string name) =>
-        Array.Find(Enum.GetValues<Kind>(), each => CallsOutput.NameOf(each) == name.Trim()) is not Kind.Unspecified and var kind
-            ? kind
-            : throw CommandException.BadArguments("--kind must be all, or a list of write, delete, admin, failed and slow");
 }

@@ -1,9 +1,8 @@
+using Quorate.Admin.Observing;
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Observing;
 using Quorate.Etcdctl.Terminal;
-using Quorate.Protocol.Observing;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -86,10 +85,8 @@ internal static class TopCommand
     private static async Task<TopOutput> MeasureAsync(CtlContext context, EtcdClient client, CancellationToken cancellation)
     {
         FlagSet flags = context.Flags;
-        var request = new CallLoadRequest { Seconds = (long)Math.Ceiling(flags.Duration("window").TotalSeconds) };
-        var report = new TopReport(await MemberSurvey.AskAsync(client.Connection,
-            (calls, options) => new Calls.CallsClient(calls).CallLoadAsync(request, options), response => response.Header,
-            cancellation).ConfigureAwait(false), flags.Text("sort"));
+        TopReport report =
+            await TopReport.ReadAsync(client, flags.Duration("window"), flags.Text("sort"), cancellation).ConfigureAwait(false);
         IEnumerable<TopRow> rows = flags.Text("by") switch
         {
             "prefix" when report.IsOwnOnly =>

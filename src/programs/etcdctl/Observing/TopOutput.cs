@@ -1,3 +1,4 @@
+using Quorate.Admin.Observing;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 
@@ -18,15 +19,13 @@ internal sealed class TopOutput(TopReport report, string by, IReadOnlyList<TopRo
     {
         string[] names = by == "caller" ? ["User", "Host"] : [by];
         string[] last = HasParts ? ["Mostly"] : [];
-        var table = new Table([.. names, "Calls/s", "Writes/s", "Errors/s", "In/s", "Out/s", "Time/s", "Watchers", .. last]);
+        var table = new Table([.. names, .. TopRow.Titles, .. last]);
         foreach (TopRow row in rows.Take(limit))
         {
-            table.Add([.. NamesOf(row), .. FiguresOf(row), .. last.Select(_ => MostOf(row))]);
+            table.Add([.. NamesOf(row), .. row.Figures(), .. last.Select(_ => row.Mostly(isHex))]);
         }
 
-        string[] total = FiguresOf(report.Total);
-        return $"Last {GoText.Duration(TimeSpan.FromSeconds((long)report.Duration.TotalSeconds))}: {total[0]} calls/s, "
-            + $"{total[1]} writes/s, {total[3]}/s in, {total[4]}/s out, {total[6]} watchers\n\n"
+        return $"{report.Summary}\n\n"
             + (hasBorders ? table.ToString() : table.ToColumns())
             + (Notes.Any() ? $"\n{string.Join('\n', Notes)}\n" : "");
     }
@@ -39,14 +38,6 @@ internal sealed class TopOutput(TopReport report, string by, IReadOnlyList<TopRo
         json.Name("rows").Array(rows.Take(limit), row => json.Object(() => WriteRow(json, row)));
         json.Name("notes").Array(Notes, json.Text);
     });
-
-    private static string[] FiguresOf(TopRow row) =>
-    [
-        Cells.Number(row.Rate(load => load.Calls)), Cells.Number(row.Rate(load => load.Writes)),
-        Cells.Number(row.Rate(load => load.Errors)), GoText.Size((long)row.Rate(load => load.RequestBytes)),
-        GoText.Size((long)row.Rate(load => load.ResponseBytes)), Cells.Duration(row.Rate(load => load.DurationUs)),
-        Cells.Number(row.Sum(load => load.Watchers)),
-    ];
 
     private static void WriteFigures(JsonWriter json, TopRow row)
     {
@@ -81,12 +72,5 @@ internal sealed class TopOutput(TopReport report, string by, IReadOnlyList<TopRo
         "caller" => [Cells.Name(row.Name), Cells.Name(row.Host)],
         "prefix" => [row.Prefix.IsEmpty ? "(all keys)" : Cells.Key(row.Prefix.Span, isHex)],
         _ => [Cells.Name(row.Name)],
-    };
-
-    private string MostOf(TopRow row) => row.Parts switch
-    {
-        [] => Cells.None,
-        [{ Prefix.IsEmpty: true } part, ..] => Cells.Name(part.Name),
-        [var part, ..] => $"{Cells.Name(part.Name)} {Cells.Key(part.Prefix.Span, isHex)}",
     };
 }

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Admin.Undo;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Undo;

@@ -1,6 +1,6 @@
 using Google.Protobuf;
+using Quorate.Admin.Undo;
 using Quorate.Backup.Stores;
-using Quorate.Backup.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;

@@ -1,3 +1,4 @@
+using Quorate.Admin.Undo;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Restore;
 using Quorate.Backup.Stores;
@@ -26,10 +27,7 @@ internal sealed class TargetChoice(FlagSet flags, (long? Revision, DateTimeOffse
         Head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         long revision = moment.Revision ?? await FindRevisionAsync(live, cancellation).ConfigureAwait(false);
         CheckRevisions(revision);
-        return new UndoTarget(revision, live.ReadAsync(revision, mayAdvance: false, cancellation))
-        {
-            AtEnd = until == 0 ? null : live.ReadAsync(until, mayAdvance: false, cancellation),
-        };
+        return UndoTarget.InHistory(live, revision, until, cancellation);
     }
 
     /// <exception cref="Backup.BackupException">The backup has no such state, or several.</exception>

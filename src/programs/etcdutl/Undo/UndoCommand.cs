@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Admin.Undo;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Undo;
 using Quorate.Client;
@@ -78,7 +79,14 @@ internal sealed class UndoCommand
             return ExitCodes.Success;
         }
 
-        if (await UndoCapacity.FindObstaclesAsync(client, plan, cancellation).ConfigureAwait(false) is [_, ..] obstacles)
+        UndoCapacity capacity = await UndoCapacity.ReadAsync(client, cancellation).ConfigureAwait(false);
+        foreach (UndoStep step in plan.Read())
+        {
+            capacity.Add(step);
+        }
+
+        if (await capacity.FindObstaclesAsync(deletesFirst: !plan.HasKubernetesObjects, cancellation).ConfigureAwait(false)
+            is [_, ..] obstacles)
         {
             throw new CommandException(ExitCodes.Error, string.Join('\n',
                 ["the plan does not fit, and nothing was written.", .. obstacles, UndoCapacity.CompactionWarning]));
@@ -184,7 +192,7 @@ internal sealed class UndoCommand
         bool isFinished = false;
         try
         {
-            await writer.WriteAsync(plan, cancellation).ConfigureAwait(false);
+            await writer.WriteAsync(plan.Read(), plan.HasKubernetesObjects, cancellation).ConfigureAwait(false);
             isFinished = true;
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Quorate.Backup.Undo;
+using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 

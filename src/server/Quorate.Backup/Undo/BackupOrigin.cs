@@ -1,3 +1,4 @@
+using Quorate.Admin.Undo;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Protocol;

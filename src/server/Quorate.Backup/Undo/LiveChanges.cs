@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Admin.Undo;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Backup.Undo;

@@ -16,7 +16,8 @@ public sealed class ConsoleTests
         await NeedBrowserAsync();
         const string NoOtherSite = "--cors=http://console.example:80";
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
-        await using TestCluster cluster = await TestCluster.StartAsync(programs, NoOtherSite);
+        await using TestCluster cluster =
+            await TestCluster.StartAsync(programs, NoOtherSite, "--warning-unary-request-duration=1us");
 
         // The scenario "add m-voter" starts a member on port 2381 of the first member's IP address. The port is free, because no
         // other test uses that address.
@@ -24,7 +25,7 @@ public sealed class ConsoleTests
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
             "promote m-learner", "remove m-learner",
-            "columns", "fullDatabase", $"killed {cluster.Members[2].Program!.Id}",
+            "columns", "fullDatabase", $"killed {cluster.Members[2].Program!.Id}", "slowCalls m3",
             $"replace m3 m3 {Host.Loopback().PeerUrl} down {NoOtherSite}",
             $"replace m2 m4 {Host.Loopback().PeerUrl} up {NoOtherSite}");
     }
@@ -72,7 +73,8 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, "quietLog secret", "login ann secret", "refusedWrite ann secret", "token ann secret",
-            "ordinaryUser ann secret", "permissions secret", "snapshot secret",
+            "ordinaryUser ann secret", "culprit ann secret",
+            "permissions secret", "snapshot secret",
             $"joinAndOutage secret {Host.Loopback().Address}");
     }
 

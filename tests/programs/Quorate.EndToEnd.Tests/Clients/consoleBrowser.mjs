@@ -93,6 +93,10 @@ export const row = (page, text) => page.locator('tbody tr', { hasText: text });
 
 export const button = (place, name) => place.getByRole('button', { name, exact: true });
 
+export const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
+
+export const shownCommand = (page, words) => page.locator('#commands code', { hasText: words }).first().textContent();
+
 export async function logIn(page, name, password) {
   await page.getByLabel('User').fill(name);
   await page.getByLabel('Password').fill(password);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { base, base64, button, call, logIn, open, picture, put, row, serve } from './consoleBrowser.mjs';
+import { base, base64, button, call, logIn, open, picture, put, row, run, serve, shownCommand } from './consoleBrowser.mjs';
 
 /** Watches a prefix: live, paused, from a past revision, and with a filter. */
 export async function watch() {
@@ -189,10 +189,12 @@ export async function load() {
   const memory = page.locator('figure', { hasText: 'Memory' });
   await memory.hover();
   assert.match(await memory.locator('.legend').textContent(), /^resident [\d.]+ MiB$/);
-  for (const title of ['Most read', 'Most written', 'Most bytes']) {
-    await page.locator('section section', { hasText: title }).getByRole('link', { name: '/hot/' }).waitFor();
-  }
-
+  await page.getByRole('table', { name: 'Callers' }).getByText('127.').first().waitFor();
+  await page.getByLabel('Last').selectOption('1 hour');
+  await page.getByLabel('Sort by').selectOption('Calls');
+  await page.getByText('For m1, only the last').waitFor();
+  await page.getByRole('table', { name: 'Prefixes' }).getByRole('link', { name: '/hot/' }).waitFor();
+  assert.match(run(await shownCommand(page, '--by=prefix --window=3600s --sort=calls')), /^\/hot\/ /m);
   await picture(page, 'load', 760);
 }
 
@@ -229,6 +231,7 @@ export async function goEtcd() {
   await page.locator('.events li', { hasText: '/keyone' }).getByRole('link', { name: '/key' }).click();
   await page.locator('.history li', { hasText: 'one' }).waitFor();
   await page.getByRole('link', { name: 'Load' }).click();
+  await page.getByText('do not record calls').waitFor();
   await page.getByText('the plots begin with this page').waitFor();
   await page.locator('figure', { hasText: 'Memory' }).locator('path[d^=M]').waitFor({ state: 'attached' });
 }
@@ -274,7 +277,8 @@ export async function widths() {
     'Leases and locks': 'tbody.known',
     'Users and roles': 'main p',
     Limits: 'tbody.known',
-    Load: 'figure',
+    Load: 'tbody tr',
+    Calls: 'tbody tr',
     Maintenance: 'tbody tr',
   };
   for (const viewport of [

@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
-import { base64, button, call, env, open, put } from './consoleBrowser.mjs';
+import { base, base64, button, call, open, put, run, serve, shownCommand } from './consoleBrowser.mjs';
 
 const text = (bytes) => Buffer.from(bytes ?? '', 'base64').toString();
 const keysOf = (prefix) => ({ key: base64(`${prefix}/`), range_end: base64(`${prefix}0`) });
 const link = (place, name) => place.getByRole('link', { name, exact: true });
-const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
-const shownCommand = (page, words) => page.locator('#commands code', { hasText: words }).first().textContent();
 
 async function stored(prefix) {
   const { kvs = [] } = await call('/v3/kv/range', keysOf(prefix));
@@ -67,7 +64,7 @@ export async function undo() {
 export async function refusedUndo() {
   const limits = [{ kind: 'BYTES', subject: base64('/tenant/'), max: 200 }];
   await call('/v3/limit/set', { limits });
-  for (const [prefix, reason] of Object.entries({ '/registry': 'belong to Kubernetes', '/tenant': 'limit of 200 bytes' })) {
+  for (const [prefix, reason] of Object.entries({ '/registry': 'belong to Kubernetes', '/tenant': 'is limited to 200 bytes' })) {
     const revision = await put(`${prefix}/key`, '1');
     await call('/v3/kv/deleterange', keysOf(prefix));
     const page = await open(`undo?prefix=${prefix}/&revision=${revision}`);
@@ -83,10 +80,22 @@ export async function refusedUndo() {
  * this scenario after all others that need old revisions.
  */
 export async function afterCompaction() {
+  const large = 'x'.repeat(1_400_000);
+  const good = await put('/planned/key', large);
+  await put('/planned/key', 'wrong');
+  const planned = await open(`undo?prefix=/planned/&revision=${good}`, { from: await serve(`--endpoints=${base}`) });
+  await button(planned, 'Undo').click();
+  await put('/planned/unseen', '1');
+
   const first = await put('/old/key', '1');
   const compacted = await put('/old/key', '2');
   await put('/old/key', '3');
   await call('/v3/kv/compaction', { revision: compacted });
+
+  // What was confirmed is written, although the cluster has forgotten it, and nothing else is.
+  await button(planned.getByRole('dialog'), 'Undo').click();
+  await planned.getByText('Done.').waitFor();
+  assert.deepEqual(await stored('/planned'), [`/planned/key=${large}`, '/planned/unseen=1']);
 
   const page = await open('key?key=/old/key');
   await page.locator('.history li').nth(1).waitFor();

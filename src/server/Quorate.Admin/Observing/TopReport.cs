@@ -1,8 +1,11 @@
 using Google.Protobuf;
+using Quorate.Client;
+using Quorate.Client.Members;
+using Quorate.CommandLine;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Etcdctl.Observing;
+namespace Quorate.Admin.Observing;
 
 /// <summary>Merges and ranks the load of all members.</summary>
 /// <param name="sort">One of <see cref="Sorts"/>.</param>
@@ -20,6 +23,25 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     public TimeSpan Duration => TimeSpan.FromMilliseconds(_responses.Select(each => each.DurationMs).DefaultIfEmpty().Max());
 
     public bool IsOwnOnly => _responses.Any(each => each.IsOwnOnly);
+
+    public string Summary
+    {
+        get
+        {
+            string[] total = Total.Figures();
+            return $"Last {GoText.Duration(TimeSpan.FromSeconds((long)Duration.TotalSeconds))}: {total[0]} calls/s, "
+                + $"{total[1]} writes/s, {total[3]}/s in, {total[4]}/s out, {total[6]} watchers";
+        }
+    }
+
+    /// <exception cref="EtcdException">No member responds.</exception>
+    public static async Task<TopReport> ReadAsync(EtcdClient client, TimeSpan window, string sort, CancellationToken cancellation)
+    {
+        var request = new CallLoadRequest { Seconds = (long)Math.Ceiling(window.TotalSeconds) };
+        return new TopReport(await MemberSurvey.AskAsync(client.Connection,
+            (calls, options) => new Calls.CallsClient(calls).CallLoadAsync(request, options), response => response.Header,
+            cancellation).ConfigureAwait(false), sort);
+    }
 
     public IEnumerable<TopRow> ByMember() => Rank(members.Where(each => each.Response is not null).Select(each =>
         new TopRow { Name = Cells.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));

@@ -1,6 +1,6 @@
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>The state that a prefix is put back to.</summary>
 /// <param name="Revision">The revision of that state.</param>
@@ -15,4 +15,12 @@ internal sealed record UndoTarget(long Revision, IAsyncEnumerable<KeyValue> Pair
 
     /// <summary>Whether keys whose lease has ended are written too.</summary>
     public bool WritesWithoutTheirLease { get; init; }
+
+    /// <summary>A state in the cluster's own history.</summary>
+    /// <param name="until">The last revision to undo; 0 for all.</param>
+    public static UndoTarget InHistory(LivePrefix live, long revision, long until, CancellationToken cancellation) =>
+        new(revision, live.ReadAsync(revision, mayAdvance: false, cancellation))
+        {
+            AtEnd = until == 0 ? null : live.ReadAsync(until, mayAdvance: false, cancellation),
+        };
 }

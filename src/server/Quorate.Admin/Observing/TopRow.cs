@@ -1,11 +1,15 @@
 using Google.Protobuf;
+using Quorate.CommandLine;
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Etcdctl.Observing;
+namespace Quorate.Admin.Observing;
 
 /// <summary>The load of a caller, a prefix or a member, summed over the members that report it.</summary>
 internal sealed class TopRow
 {
+    /// <summary>The titles of <see cref="Figures"/>.</summary>
+    public static readonly string[] Titles = ["Calls/s", "Writes/s", "Errors/s", "In/s", "Out/s", "Time/s", "Watchers"];
+
     /// <summary>The user or the member; for a part, the method.</summary>
     public string Name { get; init; } = "";
 
@@ -22,4 +26,19 @@ internal sealed class TopRow
     public long Sum(Func<Load, long> figure) => Loads.Sum(each => figure(each.Load));
 
     public double Rate(Func<Load, long> figure) => Loads.Sum(each => figure(each.Load) * 1e3 / Math.Max(each.Milliseconds, 1));
+
+    public string[] Figures() =>
+    [
+        Cells.Number(Rate(load => load.Calls)), Cells.Number(Rate(load => load.Writes)),
+        Cells.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
+        GoText.Size((long)Rate(load => load.ResponseBytes)), Cells.Duration(Rate(load => load.DurationUs)),
+        Cells.Number(Sum(load => load.Watchers)),
+    ];
+
+    public string Mostly(bool isHex) => Parts switch
+    {
+        [] => Cells.None,
+        [{ Prefix.IsEmpty: true } part, ..] => Cells.Name(part.Name),
+        [var part, ..] => $"{Cells.Name(part.Name)} {Cells.Key(part.Prefix.Span, isHex)}",
+    };
 }

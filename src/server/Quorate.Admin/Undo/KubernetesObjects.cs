@@ -1,4 +1,4 @@
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>Recognizes the keys of a Kubernetes API server.</summary>
 internal static class KubernetesObjects

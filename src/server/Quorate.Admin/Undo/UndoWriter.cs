@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>
 /// Writes the steps of a plan. Each transaction has the condition that its keys are still as the plan showed them. A step that
@@ -23,13 +23,13 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
     public long LastRevision { get; private set; }
 
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
-    public async Task WriteAsync(PlanFile plan, CancellationToken cancellation)
+    public async Task WriteAsync(IEnumerable<UndoStep> steps, bool hasKubernetesObjects, CancellationToken cancellation)
     {
         // A watcher of Kubernetes resumes after the revision of its last event, and would miss the other keys of that revision.
-        _maxSteps = plan.HasKubernetesObjects ? 1 : _maxSteps;
+        _maxSteps = hasKubernetesObjects ? 1 : _maxSteps;
         List<UndoStep> batch = [];
         long bytes = 0;
-        foreach (UndoStep step in plan.Read())
+        foreach (UndoStep step in steps)
         {
             if (batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
             {

@@ -1,4 +1,4 @@
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>What an undo does with a key, or why it skips the key.</summary>
 internal enum UndoAction

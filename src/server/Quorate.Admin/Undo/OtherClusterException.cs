@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>A backup does not have the past of this cluster. The message gives the evidence.</summary>
 internal sealed class OtherClusterException(string message) : Exception(message)

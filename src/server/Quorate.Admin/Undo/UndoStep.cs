@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>One line of a plan.</summary>
 /// <param name="Now">The key in the cluster; null if it does not exist.</param>

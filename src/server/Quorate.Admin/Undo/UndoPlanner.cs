@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that lead back to that.</summary>
 internal sealed class UndoPlanner(LivePrefix live, UndoTarget target)

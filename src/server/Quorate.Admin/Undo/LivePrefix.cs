@@ -5,7 +5,7 @@ using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>
 /// The keys with one prefix in a running cluster. No call needs a permission for other keys. Its methods throw an
@@ -16,7 +16,7 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
     /// <summary>The limit that the client should have for an answer. A page above it is read again with fewer keys.</summary>
     public const int MaxAnswerBytes = 64 << 20;
 
-    private const int FirstPageKeys = 16;
+    private const int ShrinkFactor = 16;
     private const int MaxPageKeys = 1000;
     private const int PageBytes = 2 << 20;
     private const int MaxAttempts = 20;
@@ -59,7 +59,7 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
     public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
-        var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = FirstPageKeys };
+        var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = 1 };
         while (true)
         {
             RangeResponse page;
@@ -74,7 +74,7 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
             }
             catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
             {
-                request.Limit = Math.Max(1, request.Limit / FirstPageKeys);
+                request.Limit = Math.Max(1, request.Limit / ShrinkFactor);
                 continue;
             }
 
@@ -135,7 +135,8 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
     {
         if ((_clusterId ??= header.ClusterId) != header.ClusterId)
         {
-            throw new BackupException($"the endpoints belong to different clusters, {_clusterId:x} and {header.ClusterId:x}");
+            throw new EtcdException(StatusCode.FailedPrecondition,
+                $"the endpoints belong to different clusters, {_clusterId:x} and {header.ClusterId:x}");
         }
     }
 

@@ -1,50 +1,55 @@
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
-using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Protocol.SpaceUse;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>Checks before the first write that a plan fits into the limits of prefixes and into the quota.</summary>
-internal static class UndoCapacity
+internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> limits)
 {
     /// <summary>The usual remedy for a full prefix or database is the one thing that an undo cannot survive.</summary>
     public const string CompactionWarning = "Do not compact to free space: without a backup, that destroys the old values";
 
-    /// <summary>Returns a sentence with the remedy for each obstacle. What the member does not tell is not checked.</summary>
-    public static async Task<IReadOnlyList<string>> FindObstaclesAsync(EtcdClient client, PlanFile plan,
-        CancellationToken cancellation)
-    {
-        IReadOnlyList<LimitInfo> limits = await IfToldAsync(client.ListLimitsAsync(cancellation)).ConfigureAwait(false) ?? [];
-        (LimitInfo Limit, Growth Growth)[] prefixes =
-            [.. limits.Where(limit => limit.Kind is LimitKind.Bytes or LimitKind.Keys).Select(limit => (limit, new Growth()))];
-        long bytes = 0;
-        bool hasPuts = false;
-        foreach (UndoStep step in plan.Read())
-        {
-            bytes += StoredSizeOf(step);
-            hasPuts |= step.Then is not null;
-            foreach ((LimitInfo limit, Growth growth) in prefixes)
-            {
-                if (step.Key.Span.StartsWith(limit.Subject.Wire.Span))
-                {
-                    growth.Add(step, limit.Kind);
-                }
-            }
-        }
+    private readonly Growth[] _prefixes =
+        [.. limits.Where(limit => limit.Kind is LimitKind.Bytes or LimitKind.Keys).Select(limit => new Growth(limit))];
 
-        List<string> obstacles = [.. prefixes.Where(each => each.Limit.Used + each.Growth.Peak > each.Limit.Max)
-            .Select(each => Describe(each.Limit, each.Limit.Used + each.Growth.Peak!.Value))];
-        if (hasPuts && await IfToldAsync(client.CallAsync((calls, options) =>
+    private long _bytes;
+    private bool _hasPuts;
+
+    public static async Task<UndoCapacity> ReadAsync(EtcdClient client, CancellationToken cancellation) =>
+        new(client, await IfToldAsync(client.ListLimitsAsync(cancellation)).ConfigureAwait(false) ?? []);
+
+    /// <summary>Counts a step that writes. The steps may come in any order, and are not kept.</summary>
+    public void Add(UndoStep step)
+    {
+        _bytes += StoredSizeOf(step);
+        _hasPuts |= step.Then is not null;
+        foreach (Growth growth in _prefixes)
+        {
+            growth.Add(step);
+        }
+    }
+
+    /// <summary>Returns a sentence with the remedy for each obstacle. What the member does not tell is not checked.</summary>
+    /// <param name="deletesFirst">Whether all deletions are written before the puts, or after them.</param>
+    public async Task<IReadOnlyList<string>> FindObstaclesAsync(bool deletesFirst, CancellationToken cancellation)
+    {
+        List<string> obstacles = [.. _prefixes.Where(each => each.Peak(deletesFirst) > each.Limit.Max)
+            .Select(each => Describe(each.Limit, each.Peak(deletesFirst)!.Value))];
+        if (_hasPuts && await IfToldAsync(client.CallAsync((calls, options) =>
             new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
             .ConfigureAwait(false) is { } status)
         {
-            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + bytes));
+            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + _bytes));
         }
 
         return obstacles;
     }
+
+    private static long SizeOf(UndoStep step) =>
+        Footprint.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
 
     /// <summary>
     /// A leaf has whole pages and at least two rows, and is filled to nine tenths. A twentieth is added for the branches, because
@@ -53,7 +58,7 @@ internal static class UndoCapacity
     private static long StoredSizeOf(UndoStep step)
     {
         const int Page = 4096;
-        long row = HistorySizeScan.SizeOf(step.Key.Length, step.Then?.Value.Length ?? 0);
+        long row = SizeOf(step);
         long rows = Math.Max(2, Page * 9 / 10 / row);
         return ((rows * row / Page) + 1) * Page / rows * 21 / 20;
     }
@@ -95,27 +100,31 @@ internal static class UndoCapacity
         }
     }
 
-    private sealed class Growth
+    private sealed class Growth(LimitInfo limit)
     {
-        private long _sum;
+        private long _ofPuts;
+        private long _ofDeletions;
 
-        /// <summary>The highest growth after a step that the cluster can refuse; null if there is no such step.</summary>
-        public long? Peak { get; private set; }
+        public LimitInfo Limit => limit;
 
-        public void Add(UndoStep step, LimitKind kind)
+        /// <summary>The highest use after a step that the cluster can refuse; null if there is no such step.</summary>
+        public long? Peak(bool deletesFirst)
         {
-            long cost = (kind, step.Action) switch
+            long before = limit.Used + (deletesFirst ? _ofDeletions : 0);
+            return _ofPuts > 0 ? before + _ofPuts : null;
+        }
+
+        public void Add(UndoStep step)
+        {
+            long cost = (limit.Kind, step.Action) switch
             {
-                (LimitKind.Bytes, _) => HistorySizeScan.SizeOf(step.Key.Length, step.Then?.Value.Length ?? 0),
+                _ when !step.Key.Span.StartsWith(limit.Subject.Wire.Span) => 0,
+                (LimitKind.Bytes, _) => SizeOf(step),
                 (_, UndoAction.Create) => 1,
                 (_, UndoAction.Delete) => -1,
                 _ => 0,
             };
-            _sum += cost;
-            if (cost > 0 && step.Then is not null)
-            {
-                Peak = Math.Max(Peak ?? _sum, _sum);
-            }
+            (step.Then is null ? ref _ofDeletions : ref _ofPuts) += cost;
         }
     }
 }

@@ -1,9 +1,8 @@
 using System.Globalization;
 using Quorate.CommandLine;
-using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
 
-namespace Quorate.Etcdctl.Observing;
+namespace Quorate.Admin.Observing;
 
 /// <summary>What the outputs of "top" and "calls" share.</summary>
 internal static class Cells
@@ -30,8 +29,4 @@ internal static class Cells
     public static IEnumerable<string> NotesOnMissing<T>(IEnumerable<(Member Member, T? Response, string Error)> members) =>
         members.Where(each => each.Response is null)
             .Select(each => $"Calls served by {Name(NameOf(each.Member))} are missing: {Text(each.Error)}.");
-
-    /// <summary>Writes a number even if it is zero.</summary>
-    public static void Always(this JsonWriter json, string name, double value) =>
-        json.Name(name).Raw(value.ToString("0.###", CultureInfo.InvariantCulture));
 }

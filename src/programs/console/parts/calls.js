@@ -1,0 +1,70 @@
+import { ApiError, backend } from './api.js';
+import { endOfPrefix, showLines, toBase64 } from './bytes.js';
+import { tell } from './command.js';
+import { fill, h } from './dom.js';
+import { LiveTable } from './table.js';
+import { clock } from './times.js';
+
+/**
+ * @typedef {object} Selection
+ * @property {Uint8Array} key Empty for all calls.
+ * @property {boolean} [isPrefix]
+ * @property {string} [user]
+ * @property {string} kind As for `etcdctl calls --kind`.
+ * @property {number} limit
+ */
+
+const NUMBERS = ['Revision', 'Took', 'Queue', 'Commit', 'Apply'];
+
+/** @param {string[]} notes What a result does not cover. */
+export const notesView = (notes) => notes.map((note) => h('p', { class: 'hint' }, note));
+
+/** @param {unknown} error A cluster that records no calls is not at fault. */
+export const isUnsupported = (error) => error instanceof ApiError && error.code === 12;
+
+/**
+ * Shows the recorded calls of all members, the latest first.
+ *
+ * @param {HTMLElement} place
+ * @param {Selection} selection
+ * @param {{ signal: AbortSignal, isMinor?: boolean }} options Minor if the page is mainly about something else.
+ */
+export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { signal, isMinor }) {
+  const end = isPrefix && key.length ? toBase64(endOfPrefix(key)) : '';
+  const flags = [end && '--prefix', user ? `--caller=${user}` : '', `--kind=${kind}`, `--limit=${limit}`];
+  tell(
+    ['calls', key, ...flags].filter((word) => word.length),
+    { isMinor },
+  );
+  fill(place, notesView(['Reading…']));
+  try {
+    /** @type {{ titles: string[], calls: string[][], causes: string[], notes: string[] }} */
+    const { titles, calls, causes, notes } = await backend('calls', { key: toBase64(key), end, user, kind, limit }, { signal });
+    fill(
+      place,
+      notesView(notes),
+      causes.map((cause) => h('p', { class: 'fault' }, showLines(cause))),
+      calls.length ? tableOf(titles, calls) : h('p', {}, 'No recorded call matches.'),
+    );
+  } catch (error) {
+    fill(
+      place,
+      h('p', { class: isUnsupported(error) ? 'hint' : 'fault' }, `Not known: ${/** @type {Error} */ (error).message}.`),
+    );
+  }
+}
+
+/**
+ * @param {string[]} titles
+ * @param {string[][]} calls
+ */
+function tableOf(titles, calls) {
+  const columns = titles.map((title, index) => ({
+    title,
+    isNumber: NUMBERS.includes(title),
+    cell: (/** @type {number} */ row) => (title === 'Time' ? clock(Date.parse(calls[row][index]) / 1000) : calls[row][index]),
+  }));
+  const table = new LiveTable('', columns, String);
+  table.update([...calls.keys()].reverse());
+  return table.element;
+}

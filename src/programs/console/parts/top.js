@@ -1,0 +1,120 @@
+import { backend } from './api.js';
+import { fromBase64, show, toParameter } from './bytes.js';
+import { isUnsupported, notesView } from './calls.js';
+import { told } from './command.js';
+import { choice, fill, h, repeat } from './dom.js';
+import { link } from './route.js';
+import { LiveTable } from './table.js';
+
+/** @typedef {{ user: string, prefix: string, name: string, host: string, figures: string[], mostly: string }} Row */
+
+const INTERVAL = 5000;
+const ROWS = 15;
+const WINDOWS = { 10: '10 seconds', 60: '1 minute', 600: '10 minutes', 3600: '1 hour' };
+const SORTS = {
+  share: 'Share of the load',
+  calls: 'Calls',
+  writes: 'Writes',
+  bytes: 'Bytes',
+  time: 'Time',
+  watchers: 'Watchers',
+};
+
+/**
+ * Shows who loads the cluster, and where, until the signal ends it.
+ *
+ * @param {HTMLElement} place
+ * @param {URLSearchParams} parameters
+ * @param {AbortSignal} signal
+ */
+export function drawTop(place, parameters, signal) {
+  const seconds = choice(WINDOWS, parameters.get('seconds') ?? '60');
+  const sort = choice(SORTS, parameters.get('sort') ?? 'share');
+  const result = h('div');
+  let shown = new AbortController();
+  const start = () => {
+    shown.abort();
+    shown = new AbortController();
+    void follow(result, seconds.value, sort.value, AbortSignal.any([signal, shown.signal]));
+  };
+  const onchange = () => {
+    history.replaceState(null, '', link('load', { seconds: seconds.value, sort: sort.value }));
+    start();
+  };
+  fill(
+    place,
+    h('div', { class: 'controls', onchange }, h('label', {}, 'Last', seconds), h('label', {}, 'Sort by', sort)),
+    result,
+  );
+  start();
+}
+
+/**
+ * @param {HTMLElement} place
+ * @param {string} seconds
+ * @param {string} sort
+ * @param {AbortSignal} signal
+ */
+async function follow(place, seconds, sort, signal) {
+  for (const by of ['prefix', 'caller']) {
+    told('top', `--by=${by}`, `--window=${seconds}s`, `--sort=${sort}`);
+  }
+
+  const [fault, about] = [h('p', { class: 'fault', role: 'alert' }), h('div', {}, notesView(['Reading…']))];
+  fill(place, fault, about);
+  /** @type {Record<string, LiveTable<Row>> | undefined} */
+  let tables;
+  const refresh = async () => {
+    const top = await backend('top', { seconds, sort, limit: ROWS }, { signal });
+    if (!tables) {
+      tables = tablesOf(top.titles);
+      place.append(tables.callers.element, tables.prefixes.element);
+    }
+
+    for (const [name, table] of Object.entries(tables)) {
+      table.element.hidden = !top[name];
+      table.update(top[name]?.rows ?? []);
+      if (top[name]?.omitted) {
+        top.notes.push(`Smaller ${name} that are left out: ${top[name].omitted}.`);
+      }
+    }
+
+    fill(about, h('p', {}, top.summary), notesView(top.notes));
+  };
+  const explain = (/** @type {Error} */ error) => {
+    if (!isUnsupported(error)) {
+      throw error;
+    }
+
+    fill(about, notesView([`Not known: ${error.message}.`]));
+  };
+  await repeat(() => refresh().catch(explain), INTERVAL, signal, fault);
+}
+
+/** @param {string[]} titles Of the figures. */
+function tablesOf(titles) {
+  const figures = titles.map((title, index) => ({ title, isNumber: true, cell: (/** @type {Row} */ row) => row.figures[index] }));
+  const userLink = (/** @type {Row} */ { user, name }) =>
+    user ? h('a', { href: link('calls', { user, kind: 'all' }) }, h('bdi', {}, name)) : name;
+  const prefixLink = (/** @type {Row} */ row) => {
+    const prefix = fromBase64(row.prefix);
+    return h('a', { href: link('keys', { prefix: toParameter(prefix) }) }, h('bdi', {}, show(prefix) || 'all keys'));
+  };
+  return {
+    callers: new LiveTable(
+      'Callers',
+      [
+        { title: 'User', isHeading: true, cell: userLink, state: (row) => row.user },
+        { title: 'Host', cell: (row) => row.host },
+        ...figures,
+        { title: 'Mostly', cell: (row) => row.mostly },
+      ],
+      (row) => `${row.host} ${row.user}`,
+    ),
+    prefixes: new LiveTable(
+      'Prefixes',
+      [{ title: 'Prefix', isHeading: true, cell: prefixLink, state: (row) => row.prefix }, ...figures],
+      (row) => row.prefix,
+    ),
+  };
+}

@@ -1,0 +1,91 @@
+using Quorate.Client;
+using Quorate.Client.Members;
+using Quorate.Protocol;
+using Quorate.Protocol.Observing;
+using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
+
+namespace Quorate.Admin.Observing;
+
+/// <summary>Merges the records of all members by time, and says what they do not cover.</summary>
+internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse? Response, string Error)> members,
+    CallListRequest request)
+{
+    private readonly (string Member, CallListResponse Response)[] _responses =
+        [.. members.Where(each => each.Response is not null).Select(each => (Cells.NameOf(each.Member), each.Response!))];
+
+    public (string Member, CallRecord Call)[] Records => field ??=
+    [
+        .. _responses.SelectMany(each => each.Response.Records.Select(call => (each.Member, call)))
+            .OrderBy(each => each.call.TimeUnixMs).TakeLast((int)request.Limit),
+    ];
+
+    public bool IsAboutSlowCalls => request.Kinds is [Kind.Slow];
+
+    /// <summary>For slow calls, the slow disks and links in the cluster's verdict, and then its faults.</summary>
+    public IReadOnlyList<string> Causes { get; private init; } = [];
+
+    /// <exception cref="EtcdException">No member responds.</exception>
+    public static async Task<CallsReport> ReadAsync(EtcdClient client, CallListRequest request, CancellationToken cancellation)
+    {
+        Task<string[]> causes =
+            request.Kinds is [Kind.Slow] ? FindCausesAsync(client, cancellation) : Task.FromResult<string[]>([]);
+        return new CallsReport(await MemberSurvey.AskAsync(client.Connection,
+            (calls, options) => new Calls.CallsClient(calls).CallListAsync(request, options), response => response.Header,
+            cancellation).ConfigureAwait(false), request)
+        {
+            Causes = await causes.ConfigureAwait(false),
+        };
+    }
+
+    /// <summary>Returns the kinds for a request; null if a name is unknown.</summary>
+    public static Kind[]? ParseKinds(IReadOnlyList<string> names)
+    {
+        Kind[] kinds = names is ["all"] ? []
+            : [.. names.Select(name => Array.Find(Enum.GetValues<Kind>(), each => CallText.NameOf(each) == name.Trim()))];
+        return kinds.Contains(Kind.Unspecified) ? null : kinds;
+    }
+
+    public IEnumerable<string> Notes()
+    {
+        if (_responses.Any(each => each.Response.More) || _responses.Sum(each => each.Response.Records.Count) > Records.Length)
+        {
+            yield return "Older calls match as well; raise --limit, or select with --kind, to see them.";
+        }
+
+        foreach (string note in Cells.NotesOnMissing(members))
+        {
+            yield return note;
+        }
+
+        if (_responses.Any(each => each.Response.IsOwnOnly))
+        {
+            yield return Cells.OwnOnlyNote;
+        }
+
+        foreach ((string member, CallListResponse response) in _responses.Where(each => each.Response.Horizons.Count > 0))
+        {
+            IEnumerable<string> ends =
+                response.Horizons.Select(each => $"{CallText.NameOf(each.Kind)} until {CallText.TimeOf(each.TimeUnixMs)}");
+            yield return $"{Cells.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
+        }
+
+        IEnumerable<string> starts =
+            _responses.Select(each => $"{Cells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
+        yield return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
+    }
+
+    /// <summary>Any fault of a member can slow the cluster down, because the quorum must then wait for the others.</summary>
+    private static async Task<string[]> FindCausesAsync(EtcdClient client, CancellationToken cancellation)
+    {
+        try
+        {
+            ClusterVerdict verdict = await client.GetVerdictAsync(cancellation).ConfigureAwait(false);
+            return [.. verdict.Concerns.Where(concern => concern.Kind is ConcernKind.SlowDisk or ConcernKind.SlowLink)
+                .Union(verdict.Concerns.Where(concern => concern.IsFault)).Select(concern => concern.ToString())];
+        }
+        catch (EtcdException error)
+        {
+            return [$"The members' disks and links could not be checked: {Cells.Text(error.Message)}."];
+        }
+    }
+}

@@ -1,0 +1,89 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Text.Json.Serialization.Metadata;
+using Google.Protobuf;
+using Quorate.Admin.Undo;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.WebConsole;
+
+/// <summary>The steps of an undo as the pages have them. Bytes are base64, and 64-bit numbers are decimal texts.</summary>
+internal static class UndoJson
+{
+    private const int MaxSteps = 128;
+
+    /// <summary>Writes a value without a string, which would have almost three times its size.</summary>
+    private static readonly JsonTypeInfo<ReadOnlyMemory<byte>> s_base64 =
+        JsonMetadataServices.CreateValueInfo<ReadOnlyMemory<byte>>(new() { TypeInfoResolver = JsonTypeInfoResolver.Combine() },
+            JsonMetadataServices.ReadOnlyMemoryByteConverter);
+
+    public static JsonObject Of(UndoStep step)
+    {
+        JsonObject json = OutcomeOf(step);
+        (json["now"], json["then"]) = (Of(step.Now), Of(step.Then));
+        return json;
+    }
+
+    public static JsonObject OutcomeOf(UndoStep step) => new()
+    {
+        ["key"] = step.Key.ToBase64(),
+        ["action"] = step.Writes ? step.Action.ToString().ToLowerInvariant() : "skip",
+        ["reason"] = step.Action switch
+        {
+            UndoAction.SkipChanged => "it was changed later",
+            UndoAction.SkipLeaseEnded => "its lease has ended",
+            UndoAction.SkipDenied => "you may not write it, or another key of its lease",
+            UndoAction.SkipTooLarge => "it is too large for a transaction",
+            _ => "",
+        },
+    };
+
+    /// <summary>Reads the field "steps", in which the present values may be empty.</summary>
+    /// <exception cref="FormatException">They are not steps that write.</exception>
+    public static UndoStep[] ReadSteps(JsonElement body)
+    {
+        try
+        {
+            JsonElement steps = body.GetProperty("steps");
+            return steps.GetArrayLength() <= MaxSteps ? [.. steps.EnumerateArray().Select(ReadStep)]
+                : throw new FormatException($"the request has more than {MaxSteps} steps");
+        }
+        catch (Exception error) when (error is KeyNotFoundException or InvalidOperationException or OverflowException)
+        {
+            throw new FormatException("the request has no valid steps", error);
+        }
+    }
+
+    private static JsonObject? Of(KeyValue? pair) => pair is null ? null : new JsonObject
+    {
+        ["value"] = JsonValue.Create(pair.Value.Memory, s_base64),
+        ["lease"] = pair.Lease.ToString(CultureInfo.InvariantCulture),
+        ["created"] = $"{pair.CreateRevision}",
+        ["modified"] = $"{pair.ModRevision}",
+    };
+
+    private static UndoStep ReadStep(JsonElement step)
+    {
+        ByteString key = ReadBytes(step, "key");
+        (KeyValue? now, KeyValue? then) = (ReadPair(step.GetProperty("now"), key), ReadPair(step.GetProperty("then"), key));
+        return new UndoStep((step.GetProperty("action").GetString(), now, then) switch
+        {
+            ("create", null, not null) => UndoAction.Create,
+            ("update", not null, not null) => UndoAction.Update,
+            ("delete", not null, null) => UndoAction.Delete,
+            _ => throw new FormatException("a step is not a valid create, update or delete"),
+        }, now, then);
+    }
+
+    private static KeyValue? ReadPair(JsonElement pair, ByteString key) => pair.ValueKind == JsonValueKind.Null ? null : new()
+    {
+        Key = key,
+        Value = ReadBytes(pair, "value"),
+        Lease = long.Parse(pair.GetProperty("lease").ToString(), CultureInfo.InvariantCulture),
+        ModRevision = long.Parse(pair.GetProperty("modified").ToString(), CultureInfo.InvariantCulture),
+    };
+
+    private static ByteString ReadBytes(JsonElement parent, string name) =>
+        UnsafeByteOperations.UnsafeWrap(parent.GetProperty(name).GetBytesFromBase64());
+}

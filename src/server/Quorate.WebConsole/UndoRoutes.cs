@@ -1,0 +1,111 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Quorate.Admin.Undo;
+using Quorate.Client;
+
+namespace Quorate.WebConsole;
+
+/// <summary>
+/// Gives the pages what "etcdutl undo" does. The page keeps the plan, and sends its steps back to have them written. So the host
+/// never holds a whole plan, exactly the confirmed steps are written, and a compaction after the plan does no harm.
+/// </summary>
+internal static class UndoRoutes
+{
+    private const int StepsPerLine = 128;
+    private const int BytesPerLine = 32 * 1024;
+
+    /// <summary>Sends the steps as progress, and returns the reasons why the page must not write them.</summary>
+    public static async Task<JsonObject> PlanAsync(ConsoleCall call)
+    {
+        var live = new LivePrefix(call.Client, ByteString.FromBase64(call.Text("prefix")));
+        long head = (await live.ReadHeadAsync(call.Cancellation)).Revision;
+        if (!long.TryParse(call.Text("revision"), out long revision) || !long.TryParse(call.Text("until"), out long until)
+            || revision < 1 || (until == 0 ? head : until) < revision || until > head)
+        {
+            throw new ArgumentException($"Choose revisions from 1 to {head}, the earlier one first.");
+        }
+
+        var planner = new UndoPlanner(live, UndoTarget.InHistory(live, revision, until, call.Cancellation));
+        try
+        {
+            IReadOnlyList<string> obstacles = await SendPlanAsync(call, planner.PlanAsync(head, call.Cancellation));
+            return new JsonObject { ["obstacles"] = VerdictJson.Texts(obstacles) };
+        }
+        catch (EtcdCompactedException)
+        {
+            throw new ArgumentException(
+                $"Revision {revision} is compacted. With --from, the command below reads it from a backup.");
+        }
+        catch (OtherClusterException error)
+        {
+            throw new ArgumentException($"The endpoints have two different histories: {error.Message}.");
+        }
+    }
+
+    /// <summary>Writes some steps of a plan. Their outcomes are sent as progress, so that an error does not hide them.</summary>
+    public static async Task<JsonObject> WriteAsync(ConsoleCall call)
+    {
+        UndoStep[] steps = UndoJson.ReadSteps(call.Body);
+        var live = new LivePrefix(call.Client, ByteString.FromBase64(call.Text("prefix")));
+        long before = (await live.ReadHeadAsync(call.Cancellation)).Revision;
+        List<UndoStep> done = [];
+        var writer = new UndoWriter(live, newLeaseTtl: null, done.Add);
+        try
+        {
+            await writer.WriteAsync(steps, steps.Any(KubernetesObjects.Contain), call.Cancellation);
+            return [];
+        }
+        catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
+        {
+            throw new EtcdException(error.Code, $"{error.Message}. {UndoCapacity.CompactionWarning}.");
+        }
+        finally
+        {
+            await call.SendAsync(new JsonObject
+            {
+                ["before"] = before,
+                ["after"] = writer.LastRevision,
+                ["written"] = done.Count(step => step.Writes),
+                ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(UndoJson.OutcomeOf)]),
+            });
+        }
+    }
+
+    private static async Task<IReadOnlyList<string>> SendPlanAsync(ConsoleCall call, IAsyncEnumerable<UndoStep> steps)
+    {
+        UndoCapacity capacity = await UndoCapacity.ReadAsync(call.Client, call.Cancellation);
+        bool hasKubernetesObjects = false;
+        List<UndoStep> line = [];
+        long bytes = 0;
+        await foreach (UndoStep step in steps)
+        {
+            if (step.Writes)
+            {
+                capacity.Add(step);
+                hasKubernetesObjects |= KubernetesObjects.Contain(step);
+            }
+
+            line.Add(step);
+            bytes += (step.Now?.CalculateSize() ?? 0) + (step.Then?.CalculateSize() ?? 0);
+            if (line.Count == StepsPerLine || bytes >= BytesPerLine)
+            {
+                await SendLineAsync();
+            }
+        }
+
+        await SendLineAsync();
+        if (hasKubernetesObjects)
+        {
+            return [KubernetesObjects.Warning, "Use the command at the bottom of the page."];
+        }
+
+        IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(deletesFirst: true, call.Cancellation);
+        return obstacles.Count == 0 ? [] : [.. obstacles, $"{UndoCapacity.CompactionWarning}."];
+
+        async Task SendLineAsync()
+        {
+            await call.SendAsync(new JsonObject { ["steps"] = new JsonArray([.. line.Select(UndoJson.Of)]) });
+            (line, bytes) = ([], 0);
+        }
+    }
+}

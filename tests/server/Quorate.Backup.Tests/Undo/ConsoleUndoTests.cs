@@ -1,0 +1,65 @@
+using System.IO.Pipelines;
+using System.Text;
+using Quorate.WebConsole;
+
+namespace Quorate.Backup.Tests.Undo;
+
+public sealed class ConsoleUndoTests
+{
+    [Fact]
+    public async Task A_plan_advances_only_as_its_page_reads_and_the_next_request_waits_unread()
+    {
+        await using UndoCluster cluster = await UndoCluster.StartAsync();
+        long good = await cluster.PutManyAsync(4, new string('v', 100_000));
+        long last = await cluster.PutManyAsync(4);
+        string request = $$"""{"revision":{{good}},"until":0}""";
+        var page = new Pipe();
+        Task stalled = RespondAsync(cluster, "undo/plan", Body(request), page.Writer.AsStream(), isRoot: true);
+        ReadResult firstStep = await page.Reader.ReadAtLeastAsync(1000);
+
+        using MemoryStream unread = Body(request);
+        Task<string> waiting = CallAsync(cluster, "undo/plan", unread);
+        Assert.Equal(4, (await CallAsync(cluster, "undo/plan", Body(request), isRoot: false)).AsSpan().Count("\"update\""));
+        long position = unread.Position;
+        await cluster.Client.CompactAsync(last);
+
+        page.Reader.AdvanceTo(firstStep.Buffer.End);
+        using var reader = new StreamReader(page.Reader.AsStream());
+        Task<string> rest = reader.ReadToEndAsync();
+        await stalled;
+        await page.Writer.CompleteAsync();
+        Assert.Equal(0, position);
+        Assert.Contains("is compacted", await rest, StringComparison.Ordinal);
+        Assert.Contains("is compacted", await waiting, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_request_with_an_invalid_step_writes_nothing()
+    {
+        const string Valid = """{"key":"YQ==","action":"create","now":null,"then":{"value":"MQ==","lease":"0","modified":"2"}}""";
+        await using UndoCluster cluster = await UndoCluster.StartAsync();
+        foreach ((string part, string wrong) in ((string, string)[])
+            [("create", "skip"), ("create", "delete"), ("value", "text"), ("MQ==", "?"), ("null", "1"), ("2", new('9', 20))])
+        {
+            string request = $$"""{"steps":[{{Valid}},{{Valid.Replace("YQ", "Yg").Replace(part, wrong)}}]}""";
+            Assert.Contains("\"code\":3", await CallAsync(cluster, "undo/write", Body(request)), StringComparison.Ordinal);
+        }
+
+        Assert.Equal("", await cluster.StateAsync());
+        await CallAsync(cluster, "undo/write", Body($$"""{"steps":[{{Valid}}]}"""));
+        Assert.Equal("a=1", await cluster.StateAsync());
+    }
+
+    private static MemoryStream Body(string json) => new(Encoding.UTF8.GetBytes(json));
+
+    private static async Task<string> CallAsync(UndoCluster cluster, string route, Stream input, bool isRoot = true)
+    {
+        using var output = new MemoryStream();
+        await RespondAsync(cluster, route, input, output, isRoot);
+        return Encoding.UTF8.GetString(output.ToArray());
+    }
+
+    private static Task RespondAsync(UndoCluster cluster, string route, Stream input, Stream output, bool isRoot) =>
+        ConsoleRoutes.RespondAsync(new ConsoleCaller(cluster.Client, IsReadOnly: false, () => Task.FromResult(isRoot)),
+            ConsoleRoutes.Prefix + route, input, output, CancellationToken.None);
+}
