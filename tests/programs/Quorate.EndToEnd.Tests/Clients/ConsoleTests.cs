@@ -73,8 +73,7 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, "quietLog secret", "login ann secret", "refusedWrite ann secret", "token ann secret",
-            "ordinaryUser ann secret", "culprit ann secret",
-            "permissions secret", "snapshot secret",
+            "ordinaryUser ann secret", "culprit ann secret", "permissions secret", "snapshot secret",
             $"joinAndOutage secret {Host.Loopback().Address}");
     }
 

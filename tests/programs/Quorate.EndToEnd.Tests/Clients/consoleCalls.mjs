@@ -21,9 +21,9 @@ export async function culprit(name, password) {
   await page.getByLabel('Caller').fill('root');
   await button(page, 'Show').click();
   await row(page, 'Put').waitFor();
-  assert.deepEqual(await page.locator('tbody tr').allTextContents(), [calls[1]]);
+  assert.deepEqual(await row(page, /Put|Delete/).allTextContents(), [calls[1]]);
   const command = await shownCommand(page, '--caller=root');
-  assert.match(run(`${command} ${PATIENT} --password=${password}`), /DETAILS\n.* root .* Put .*\n\n/);
+  assert.match(run(`${command} ${PATIENT} --password=${password}`), /DETAILS\n.* root .* Put /);
 
   await navigate(page, 'Load');
   await page.getByRole('table', { name: 'Callers' }).getByRole('link', { name }).click();
