@@ -129,7 +129,7 @@ data-dir: /var/lib/etcd/data
 #max-txn-ops: 128
 #max-request-bytes: 1572864
 #max-concurrent-streams: 4294967295
-# Clients may ping this often; the member pings them so often, and waits so long for the answer.
+# How often clients may ping, how often the member pings them, and how long it waits for a response.
 # grpc-keepalive-min-time: 5000000000   # read, and without effect here
 #grpc-keepalive-interval: 7200000000000
 #grpc-keepalive-timeout: 20000000000

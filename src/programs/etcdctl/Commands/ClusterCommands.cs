@@ -185,7 +185,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             await _endpoints.FoundAsync(founder, (int)context.Flags.Integer("size")).ConfigureAwait(false);
         if (status == HttpStatusCode.OK && int.TryParse(text, CultureInfo.InvariantCulture, out _voters))
         {
-            return $"{founder.Member!.Name} founds the cluster";
+            return $"{founder.Member!.Name} is initializing the cluster";
         }
 
         return status == HttpStatusCode.BadRequest ? throw new CommandException(ExitCodes.Error, text) : text;

@@ -110,7 +110,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             ClusterMember voter = voters[index];
             if (answers[index] is not { } answer || answer.ClusterId != listing.ClusterId)
             {
-                faults.Add($"{voter.Label}: {transport.LastFailureOf(voter.PeerUrls) ?? "no answer from this cluster"}");
+                faults.Add($"{voter.Label}: {transport.LastFailureOf(voter.PeerUrls) ?? "no response from this cluster"}");
                 continue;
             }
 
