@@ -3,6 +3,7 @@
 - name: Start
   items:
     - { name: Tutorial, href: start/tutorial.md }
+    - href: start/etcd-flags.md
     - href: start/migrating-from-etcd.md
     - { name: kubeadm, href: start/kubeadm.md }
     - { name: Patroni, href: start/patroni.md }
