@@ -34,7 +34,9 @@ internal static class MemberSurvey
                 continue;
             }
 
-            urls = [.. urls.Where(url => !errors.ContainsKey(url) && list.Members.Count(each => Has(each, url)) != 1)];
+            // A member that lacks the method says nothing about the others behind its URL.
+            urls = [.. urls.Where(url => errors.GetValueOrDefault(url) is null or { Code: StatusCode.Unimplemented }
+                && list.Members.Count(each => Has(each, url)) != 1)];
         }
 
         return responses.Count == 0 && errors.Values.OrderBy(error => error.IsTransient).FirstOrDefault() is { } refusal

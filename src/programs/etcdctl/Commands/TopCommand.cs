@@ -20,7 +20,7 @@ internal static class TopCommand
                 "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together)")
             .Add("window", FlagSet.Kind.Duration, "1m0s", "How far to look back, from 1s to 1h; rounded up by at most 5s")
             .Add("depth", FlagSet.Kind.Unsigned, "0",
-                "With --by=prefix, list only this level, from 1 to 6. 0 lists all levels; a folder includes its subfolders")
+                "With --by=prefix, group at this level, from 1 to 6. 0 lists all levels; a folder includes its subfolders")
             .Add("limit", FlagSet.Kind.Unsigned, "15", "Maximum number of rows; 0 for all")
             .Add("once", FlagSet.Kind.Boolean, "false", "Print once, even on a terminal"),
         RunAsync);

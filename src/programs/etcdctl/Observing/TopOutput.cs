@@ -12,7 +12,7 @@ internal sealed class TopOutput(TopReport report, string by, IReadOnlyList<TopRo
     private bool HasParts => by is "caller" or "user";
 
     private IEnumerable<string> Notes => rows.Count > limit
-        ? report.Notes(window).Prepend($"{rows.Count - limit} smaller rows are left out; raise --limit to see them.")
+        ? report.Notes(window).Prepend($"Showing {limit} of {rows.Count} rows; raise --limit to see more.")
         : report.Notes(window);
 
     public string ToText(bool hasBorders)

@@ -16,7 +16,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     public (string Member, CallRecord Call)[] Records => field ??=
     [
         .. _responses.SelectMany(each => each.Response.Records.Select(call => (each.Member, call)))
-            .OrderBy(each => each.call.TimeUnixMs).TakeLast((int)request.Limit),
+            .OrderBy(each => each.call.TimeUnixMs).ThenBy(each => each.call.Revision).TakeLast((int)request.Limit),
     ];
 
     public bool IsAboutSlowCalls => request.Kinds is [Kind.Slow];

@@ -13,7 +13,7 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
 {
     public static readonly string[] Sorts = ["share", "calls", "writes", "bytes", "time", "watchers"];
 
-    /// <summary>A folder is left out if one of its subfolders has this share of it.</summary>
+    /// <summary>A folder is left out if the subfolders that are listed instead have this share of it.</summary>
     private const double NearlyAll = 0.95;
 
     private readonly CallLoadResponse[] _responses = [.. members.Select(each => each.Response).OfType<CallLoadResponse>()];
@@ -58,7 +58,10 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
             Parts = [.. Rank(PartsOf(same))],
         });
 
-    /// <param name="depth">The number of levels; 0 for all, without the folders that only repeat one of their subfolders.</param>
+    /// <param name="depth">
+    /// The level to list, along with higher folders that have load outside their subfolders. 0 lists all levels, without the
+    /// folders that only repeat one of their subfolders.
+    /// </param>
     public IEnumerable<TopRow> ByPrefix(int depth)
     {
         IEnumerable<TopRow> merged =
@@ -69,20 +72,24 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         TopRow[] rows = [.. merged];
         ILookup<ByteString, TopRow> children = rows.Where(row => !row.Prefix.IsEmpty).ToLookup(row => ParentOf(row.Prefix));
         return Rank(depth > 0
-            ? rows.Where(row => DepthOf(row.Prefix) == depth || (DepthOf(row.Prefix) < depth && !children.Contains(row.Prefix)))
-            : rows.Where(row => !children[row.Prefix].Any(child => IsNearlyAll(child, row))));
+            ? rows.Where(row => DepthOf(row.Prefix) == depth
+                || (DepthOf(row.Prefix) < depth && !AreNearlyAll([.. children[row.Prefix]], row)))
+            : rows.Where(row => !children[row.Prefix].Any(child => AreNearlyAll([child], row))));
     }
 
     /// <summary>Says what the figures do not cover.</summary>
-    public IEnumerable<string> Notes(TimeSpan window) =>
-    [
-        .. Cells.NotesOnMissing(members),
-        .. members.Where(each => each.Response?.DurationMs < window.TotalMilliseconds)
-            .GroupBy(each => each.Response!.DurationMs / 1000, each => Cells.Name(Cells.NameOf(each.Member)))
-            .Select(same => $"For {string.Join(", ", same)}, only the last {same.Key}s are known (after a start, or with very "
-                + "many prefixes)."),
-        .. IsOwnOnly ? [Cells.OwnOnlyNote] : Array.Empty<string>(),
-    ];
+    public IEnumerable<string> Notes(TimeSpan window)
+    {
+        List<string> notes = [.. Cells.NotesOnMissing(members)];
+        string[] shorter = [.. members.Where(each => each.Response?.DurationMs < window.TotalMilliseconds)
+            .Select(each => $"{Cells.Name(Cells.NameOf(each.Member))} {each.Response!.DurationMs / 1000}s")];
+        if (shorter.Length > 0)
+        {
+            notes.Add($"The window is shorter after a start, or with very many prefixes: {string.Join(", ", shorter)}.");
+        }
+
+        return IsOwnOnly ? notes.Append(Cells.OwnOnlyNote) : notes;
+    }
 
     private static IEnumerable<TopRow> PartsOf(IEnumerable<(CallerLoad Caller, long Milliseconds)> callers) =>
         from each in callers
@@ -97,9 +104,9 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     private static ByteString ParentOf(ByteString prefix) =>
         ByteString.CopyFrom(prefix.Span[..(prefix.Span[..^1].LastIndexOf((byte)'/') + 1)]);
 
-    private static bool IsNearlyAll(TopRow part, TopRow whole) =>
+    private static bool AreNearlyAll(TopRow[] parts, TopRow whole) =>
         ((Func<Load, long>[])[load => load.Calls, BytesOf, load => load.Watchers])
-            .All(figure => part.Sum(figure) >= NearlyAll * whole.Sum(figure));
+            .All(figure => parts.Sum(part => part.Sum(figure)) >= NearlyAll * whole.Sum(figure));
 
     private IEnumerable<TopRow> Rank(IEnumerable<TopRow> rows) => rows.OrderByDescending(row => sort switch
     {

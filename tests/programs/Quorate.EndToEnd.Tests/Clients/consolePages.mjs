@@ -192,10 +192,9 @@ export async function load() {
   await page.getByRole('table', { name: 'Callers' }).getByText('127.').first().waitFor();
   await page.getByLabel('Last').selectOption('1 hour');
   await page.getByLabel('Sort by').selectOption('Calls');
-  await page.getByText('For m1, only the last').waitFor();
+  await page.getByText('The window is shorter').waitFor();
   await page.getByRole('table', { name: 'Prefixes' }).getByRole('link', { name: '/hot/' }).waitFor();
   assert.match(run(await shownCommand(page, '--by=prefix --window=3600s --sort=calls')), /^\/hot\/ /m);
-  await picture(page, 'load', 760);
 }
 
 /** With --console=read-only, the console has no buttons that write. The browser connects over TLS with a client certificate. */
