@@ -5,6 +5,7 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Server.Api.Recording;
+using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Recording;
@@ -59,6 +60,28 @@ public sealed class AuditLogTests
         Assert.False(lines.Written[..^1].ContainsAnyExceptInRange((byte)' ', (byte)'~'));
         JsonNode line = JsonNode.Parse(lines.Written)!, key = line["keys"]![0]!;
         Assert.Equal((Odd, Odd, "/w=="), ($"{line["user"]}", $"{key["key"]}", $"{key["range_end_base64"]}"));
+    }
+
+    [Theory]
+    [InlineData("missing/audit.log")]
+    [InlineData("file/audit.log")]
+    [InlineData("folder")]
+    public async Task A_path_that_can_never_be_written_stops_the_start(string name)
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-audit-");
+        folder.CreateSubdirectory("folder");
+        File.WriteAllText(Path.Combine(folder.FullName, "file"), "");
+        string path = Path.GetFullPath(name, folder.FullName);
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => EtcdServer.StartAsync(new EtcdServerOptions
+        {
+            DataDirectory = Path.Combine(folder.FullName, "data"),
+            ListenClientUrls = ["http://127.0.0.1:0"],
+            ListenPeerUrls = ["http://127.0.0.1:0"],
+            Flags = { ["audit-log"] = path },
+        }, TestContext.Current.CancellationToken));
+        Assert.StartsWith("cannot write --audit-log: ", error.Message);
+        Assert.Contains(path, error.Message);
+        folder.Delete(recursive: true);
     }
 
     [Fact]
