@@ -13,7 +13,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_web_console_can_add_promote_remove_and_replace_members_and_run_maintenance()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         const string NoOtherSite = "--cors=http://console.example:80";
         string[] programs = [Programs.Etcd, Programs.Etcd, Programs.Etcd];
         await using TestCluster cluster =
@@ -35,7 +35,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_main_views_of_the_web_console_work_in_a_browser()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "watch", "recent", "leases", "limits", "sizes", "load", "commands",
@@ -48,7 +48,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_web_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4", "--snapshot-count=1",
             "--snapshot-catchup-entries=1");
         using (var connection = new Connection(cluster.Members[0]))
@@ -83,7 +83,7 @@ public sealed class ConsoleTests
     {
         const int InTransaction = 100, AtOnce = 16;
         int count = TestSize.Of(usual: 100_000, full: 1_000_000);
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync");
         using (var connection = new Connection(cluster.Members[0]))
         {
@@ -106,7 +106,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_web_console_works_in_read_only_mode_for_a_browser_with_a_client_certificate()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         string directory = Directory.CreateTempSubdirectory("quorate-console-").FullName;
         using var authority = new TestAuthority(directory);
         await using var cluster = new TestCluster();
@@ -138,7 +138,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_web_console_works_against_Go_etcd_through_etcdctl()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
         await RunAsync(cluster, "goEtcd");
     }
@@ -148,7 +148,7 @@ public sealed class ConsoleTests
     [Interop]
     public async Task The_web_console_works_through_a_tunnel_and_behind_a_load_balancer()
     {
-        await NeedBrowserAsync();
+        await ConsoleBrowser.RequireAsync();
         string shared = Host.Loopback().ClientUrl;
         await using TestCluster cluster =
             await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], $"--advertise-client-urls={shared}");
@@ -158,28 +158,6 @@ public sealed class ConsoleTests
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
         new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) });
 
-    /// <summary>Runs the given scenarios of console.mjs in order, and returns their output.</summary>
-    private static async Task<string> RunAsync(TestCluster cluster, params string[] scenarios)
-    {
-        string script = Path.Combine(AppContext.BaseDirectory, "Clients", "console.mjs");
-        Command command = await Command.RunAsync("node",
-            [script, cluster.Members[0].Host.ClientUrl, Programs.Etcd, Programs.Etcdctl, Programs.Etcdutl, .. scenarios],
-            seconds: 600);
-        Assert.True(command.ExitCode == 0, command.Output + command.Error);
-        return command.Output;
-    }
-
-    private static async Task NeedBrowserAsync()
-    {
-        try
-        {
-            Command found = await Command.RunAsync("node", ["-e", "require('playwright-core')"]);
-            Needs.Require(found.ExitCode == 0 && Directory.EnumerateFiles("/usr/bin", "chromium*").Any(),
-                "playwright-core of npm or Chromium is not installed");
-        }
-        catch (System.ComponentModel.Win32Exception)
-        {
-            Needs.Require(false, "node is not installed");
-        }
-    }
+    private static Task<string> RunAsync(TestCluster cluster, params string[] scenarios) =>
+        ConsoleBrowser.RunAsync(cluster.Members[0].Host.ClientUrl, scenarios);
 }

@@ -3,6 +3,7 @@
 import * as access from './consoleAccess.mjs';
 import { finish } from './consoleBrowser.mjs';
 import * as calls from './consoleCalls.mjs';
+import * as incidents from './consoleIncidents.mjs';
 import * as keys from './consoleKeys.mjs';
 import * as maintenance from './consoleMaintenance.mjs';
 import * as members from './consoleMembers.mjs';
@@ -10,7 +11,7 @@ import * as pages from './consolePages.mjs';
 import * as reach from './consoleReach.mjs';
 import * as undo from './consoleUndo.mjs';
 
-const scenarios = { ...access, ...calls, ...keys, ...maintenance, ...members, ...pages, ...reach, ...undo };
+const scenarios = { ...access, ...calls, ...incidents, ...keys, ...maintenance, ...members, ...pages, ...reach, ...undo };
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {
   await finish(name, () => scenarios[name](...rest));
 }

@@ -55,7 +55,7 @@ export async function history() {
   assert.match(await text.textContent(), difference);
   await page.reload();
   assert.match(await text.textContent(), difference);
-  await picture(page, 'key', 760);
+  await picture(page, 'key', 1020);
 
   await button(items.last(), 'Restore').click();
   await button(page.getByRole('dialog'), 'Restore').click();

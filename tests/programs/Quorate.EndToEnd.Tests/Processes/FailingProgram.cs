@@ -31,5 +31,13 @@ public sealed class FailingProgram : IDisposable
     /// <summary>The strace output lines of the system calls that have had a failure injected so far.</summary>
     public string[] Failed => [.. File.ReadLines($"{_files}/calls").Where(line => line.EndsWith("(INJECTED)"))];
 
+    /// <summary>Delays each sync of a program that is already running, until the result is disposed.</summary>
+    public static RunningProgram DelaySyncs(RunningProgram program, int milliseconds)
+    {
+        Needs.Require(File.Exists(Strace), "strace is not installed");
+        return RunningProgram.Start(Strace, ["-f", "-qq", "-p", $"{program.Id}", "-e", "trace=fsync,fdatasync",
+            "-e", $"inject=fsync,fdatasync:delay_enter={milliseconds * 1000}"]);
+    }
+
     public void Dispose() => _files.Delete(recursive: true);
 }

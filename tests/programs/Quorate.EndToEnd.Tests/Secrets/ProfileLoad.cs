@@ -23,13 +23,7 @@ internal sealed class ProfileLoad(string profile, string[] endpoints) : IAsyncDi
 
     public ConcurrentQueue<(EtcdException Error, TimeSpan Duration)> Failures { get; } = new();
 
-    private EtcdClientOptions Options => new()
-    {
-        Profile = profile,
-        CallTimeout = TimeSpan.FromMinutes(1),
-        ConnectTimeout = TimeSpan.FromSeconds(30),
-        KeepAliveTimeout = TimeSpan.FromMinutes(1),
-    };
+    private EtcdClientOptions Options => SecretCluster.OptionsFor(profile);
 
     public void Start()
     {

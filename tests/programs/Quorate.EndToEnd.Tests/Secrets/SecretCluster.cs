@@ -1,3 +1,4 @@
+using Quorate.Client;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
@@ -33,6 +34,15 @@ internal sealed class SecretCluster : IAsyncDisposable
 
     public Ctl Admin => With($"--profile={AdminProfile}");
 
+    /// <summary>Returns the options of a client, with timeouts for a busy machine.</summary>
+    public static EtcdClientOptions OptionsFor(string profile) => new()
+    {
+        Profile = profile,
+        CallTimeout = TimeSpan.FromMinutes(1),
+        ConnectTimeout = TimeSpan.FromSeconds(30),
+        KeepAliveTimeout = TimeSpan.FromMinutes(1),
+    };
+
     public Ctl With(params string[] credentials) => new(Programs.Etcdctl, Endpoints) { Options = [.. Timeouts, .. credentials] };
 
     public string SecretFlag(ClusterMember member) => $"--cluster-secret={CopyOf(member)}";
@@ -41,6 +51,24 @@ internal sealed class SecretCluster : IAsyncDisposable
     {
         await With().RunAsync(["cluster", "secret", "new", Secret, .. flags]);
         Members.ForEach(CopySecretTo);
+    }
+
+    /// <summary>Starts the members with these flags, and founds the cluster with "cluster init".</summary>
+    public async Task InitAsync(params string[] flags)
+    {
+        foreach (ClusterMember member in Members)
+        {
+            // The election timeout also extends the timeout of requests, so that they survive a stall.
+            member.ExtraArguments.AddRange([SecretFlag(member), "--election-timeout=10000", .. flags]);
+            member.Join(Members);
+        }
+
+        await using var init = RunningProgram.Start(Programs.Etcdctl,
+        [
+            $"--cluster-secret={Secret}", $"--endpoints={Endpoints}", .. Timeouts,
+            "cluster", "init", "--wait=5m", $"--profile-out={AdminProfile}",
+        ]);
+        Assert.True(await init.ExitAsync(seconds: 360) == 0, init.Output);
     }
 
     /// <summary>Overwrites the file in place, as scp does, so the member may see it half written.</summary>

@@ -79,20 +79,7 @@ public sealed class SecretLifeCycleTests : IAsyncDisposable
     {
         await _cluster.CreateSecretAsync();
         _keys.AddFrom(_cluster.Secret);
-        foreach (ClusterMember member in _cluster.Members)
-        {
-            // The election timeout also extends the timeout of requests, so that they survive a stall.
-            member.ExtraArguments.AddRange([_cluster.SecretFlag(member), "--cluster-secret-cert-lifetime=3s",
-                "--election-timeout=10000", "--log-level=debug"]);
-            member.Join(_cluster.Members);
-        }
-
-        await using var init = RunningProgram.Start(Programs.Etcdctl,
-        [
-            $"--cluster-secret={_cluster.Secret}", $"--endpoints={_cluster.Endpoints}", .. SecretCluster.Timeouts,
-            "cluster", "init", "--wait=5m", $"--profile-out={_cluster.AdminProfile}",
-        ]);
-        Assert.True(await init.ExitAsync(seconds: 360) == 0, init.Output);
+        await _cluster.InitAsync("--cluster-secret-cert-lifetime=3s", "--log-level=debug");
         foreach (string command in (string[])["role add app", "user add app --no-password", "user grant-role app app",
             $"role grant-permission app readwrite {ProfileLoad.Prefix} --prefix"])
         {
