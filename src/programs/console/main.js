@@ -1,4 +1,4 @@
-import { ApiError, call, observer, refreshSession, session } from './parts/api.js';
+import { addressFault, ApiError, call, observer, refreshSession, session } from './parts/api.js';
 import { fill, h } from './parts/dom.js';
 import { faultView, outageView } from './parts/fault.js';
 import { notify, ask } from './parts/notice.js';
@@ -31,6 +31,11 @@ const page = /** @type {HTMLElement} */ (document.getElementById('main'));
 let leaving = new AbortController();
 
 async function draw() {
+  if (addressFault) {
+    fill(page, faultView(new Error(addressFault)));
+    return;
+  }
+
   const place = here();
   const known = views[place.view] ?? views.members;
   leaving.abort();

@@ -16,7 +16,8 @@ internal sealed record ConsoleFile(byte[] Plain, string Tag, string ContentType)
 
     /// <summary>Only the console's own files run, and they connect to their origin alone (CSP level 3).</summary>
     /// <param name="host">The Host header of the request. Some browsers do not count WebSockets as 'self'.</param>
-    public static (string Name, string Value)[] SecurityHeaders(string host, bool isHttps)
+    /// <param name="origins">Other origins to which this file may connect.</param>
+    public static (string Name, string Value)[] SecurityHeaders(string host, bool isHttps, params string[] origins)
     {
         string scheme = isHttps ? "wss" : "ws";
         string socket = host.All(each => char.IsAsciiLetterOrDigit(each) || ".:-[]".Contains(each, StringComparison.Ordinal))
@@ -26,7 +27,8 @@ internal sealed record ConsoleFile(byte[] Plain, string Tag, string ContentType)
             ("X-Content-Type-Options", "nosniff"),
             ("Referrer-Policy", "no-referrer"),
             ("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "
-                + $"frame-ancestors 'self'; base-uri 'none'; form-action 'none'; connect-src 'self'{socket}"),
+                + "frame-src 'self'; frame-ancestors 'self'; base-uri 'none'; form-action 'none'; "
+                + string.Join(' ', origins.Prepend($"connect-src 'self'{socket}"))),
         ];
     }
 
@@ -42,8 +44,9 @@ internal sealed record ConsoleFile(byte[] Plain, string Tag, string ContentType)
 
         using var reader = new StreamReader(resource);
         string text = reader.ReadToEnd();
-        byte[] plain = System.Text.Encoding.UTF8.GetBytes(isReadOnly && path == "index.html"
-            ? text.Replace("content=\"full\"", "content=\"read-only\"", StringComparison.Ordinal) : text);
+        string mode = isReadOnly ? "read-only" : "full";
+        byte[] plain = System.Text.Encoding.UTF8.GetBytes(path == "index.html"
+            ? text.Replace("content=\"static\"", $"content=\"{mode}\"", StringComparison.Ordinal) : text);
         return new ConsoleFile(plain, $"\"{Convert.ToHexStringLower(SHA256.HashData(plain).AsSpan(0, 8))}\"", TypeOf(path));
     }
 

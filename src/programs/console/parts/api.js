@@ -32,8 +32,23 @@ export class ApiError extends Error {
   }
 }
 
-/** The host of the pages: a member, or `etcdctl console` with its token in the path. The pages talk to nothing else. */
-export const host = new URL('..', location.href).href.replace(/\/$/, '');
+/** A member and `etcdctl console` set this when they serve the page. A plain web server leaves it "static". */
+export const mode = document.querySelector('meta[name=console-mode]')?.getAttribute('content');
+export const isStatic = mode === 'static';
+
+const named = new URLSearchParams(location.search).get('member') ?? '';
+
+/** Why `?member=` cannot be followed. A link to a member's console must not send its login elsewhere. */
+export const addressFault =
+  named &&
+  !(isStatic && /^https?:/.test(named) && URL.canParse(named)) &&
+  (isStatic
+    ? '?member= needs a URL such as http://HOST:2379.'
+    : 'Remove ?member= from the address, or open that member’s console.');
+
+/** A member, or `etcdctl console` with its token in the path. */
+export const host = new URL(named && !addressFault ? named : '..', location.href).href.replace(/\/$/, '');
+const { origin } = new URL(host);
 
 /** Whoever is logged in; the token is nowhere but here, and gone with the page. The host tells the rest. */
 export const session = {
@@ -43,15 +58,19 @@ export const session = {
   lacksLeader: false,
   /** False if the host has the credentials. */
   canLogIn: true,
+  /** False for Go etcd and Quorate 0.3.0, which lack the ConsoleRoutes. */
+  hasRoutes: true,
   /** For the commands that the pages show. */
-  endpoints: location.origin,
+  endpoints: origin,
   flags: /** @type {string[]} */ ([]),
 };
 
 /** Asks the host about the session. If that fails, the calls of the view say why. */
 export async function refreshSession() {
   const { token } = session;
-  const found = await backend('session').catch(() => ({}));
+
+  // Without the routes, all buttons are offered, and the member refuses what the user may not do.
+  const found = await backend('session').catch(() => (session.hasRoutes ? {} : { isRoot: true }));
   Object.assign(session, token === session.token ? found : {});
 }
 
@@ -61,7 +80,7 @@ export const observer = {
   onLoginWanted: () => {},
 };
 
-/** @typedef {{ signal?: AbortSignal, member?: string }} CallOptions With a decimal id, a call reaches that member or fails. */
+/** @typedef {{ signal?: AbortSignal }} CallOptions */
 
 /**
  * @param {string} path
@@ -70,10 +89,6 @@ export const observer = {
  * @returns {Promise<any>}
  */
 export async function call(path, body = {}, options = {}) {
-  if (options.member) {
-    return backend('relay', { member: options.member, path, request: body }, options);
-  }
-
   const text = await (await post(path, body, options)).text();
   return text ? JSON.parse(text) : {};
 }
@@ -85,22 +100,16 @@ export async function call(path, body = {}, options = {}) {
  * @returns {Promise<Response>} A successful one, whose body is not read yet.
  */
 export async function post(path, body, { signal }) {
-  /** @type {Record<string, string>} */
-  const headers = { 'content-type': 'application/json' };
-  if (session.token) {
-    headers.authorization = session.token;
-  }
-
   /** @type {Response} */
   let response;
   try {
-    response = await fetch(host + path, { method: 'POST', headers, body: JSON.stringify(body), signal });
+    response = await fetch(host + path, { ...requestOf(body), signal });
   } catch (error) {
     if (signal?.aborted) {
       throw error;
     }
 
-    throw new ApiError(`${location.origin} does not answer`, 14);
+    throw new ApiError(`${origin} does not answer`, 14);
   }
 
   if (response.ok) {
@@ -110,6 +119,13 @@ export async function post(path, body, { signal }) {
   const error = errorOf(await response.text(), response.status);
   throw path === '/v3/auth/authenticate' ? error : noticed(error);
 }
+
+/** @type {(body: object) => RequestInit} */
+export const requestOf = (body) => ({
+  method: 'POST',
+  headers: { 'content-type': 'application/json', ...(session.token && { authorization: session.token }) },
+  body: JSON.stringify(body),
+});
 
 /** @param {ApiError} error */
 function noticed(error) {
@@ -129,13 +145,20 @@ function noticed(error) {
  * @returns {Promise<any>}
  */
 export async function backend(name, body = {}, { signal, onProgress } = {}) {
-  const response = await post(`/quorate/console/${name}`, body, { signal });
+  const response = await post(`/quorate/console/${name}`, body, { signal }).catch((error) => {
+    if (isStatic && error.code === 5) {
+      session.hasRoutes = false;
+      throw new ApiError(`with this member, that needs etcdctl console --endpoints=${origin}`, 12);
+    }
+
+    throw error;
+  });
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
     const piece = await reader?.read().catch(() => signal?.throwIfAborted());
     if (!piece?.value) {
-      throw new ApiError(`the connection to ${location.origin} has ended`, 14);
+      throw new ApiError(`the connection to ${origin} has ended`, 14);
     }
 
     const lines = (rest + piece.value).split('\n');
@@ -159,7 +182,7 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
  * @param {string} text
  * @param {number} status
  */
-function errorOf(text, status) {
+export function errorOf(text, status) {
   try {
     const { message, error, code } = JSON.parse(text);
     return new ApiError(message ?? error?.message ?? error ?? text, code ?? error?.code ?? 2);

@@ -175,3 +175,6 @@ export function size(count) {
 
   return `${unit === 0 || count >= 100 ? Math.round(count) : count.toFixed(1)} ${units[unit]}`;
 }
+
+/** @param {string} decimal */
+export const toHexId = (decimal) => BigInt(decimal).toString(16);

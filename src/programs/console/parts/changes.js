@@ -1,6 +1,7 @@
 import { ApiError, backend, call, session } from './api.js';
 import { judgedMembers } from './cluster.js';
 import { copyable, quote, tell, told } from './command.js';
+import { addAtGateway, callMember } from './direct.js';
 import { fill, h } from './dom.js';
 import { ask, confirm, notify } from './notice.js';
 
@@ -29,7 +30,7 @@ export async function moveLeader(member) {
     throw new ApiError('the cluster has no leader', 14);
   }
 
-  await call('/v3/maintenance/transfer-leadership', { targetID: member.decimal }, { member: leader.decimal });
+  await callMember(leader.decimal, '/v3/maintenance/transfer-leadership', { targetID: member.decimal });
   tell(['move-leader', member.id], { endpoint: leader.clientUrls[0] });
   notify(`${member.name} leads now.`);
 }
@@ -48,15 +49,17 @@ export async function remove(member) {
 }
 
 export async function add() {
-  const effect = 'A new member adds itself, gets all data, and then votes.';
-  const start = await askForNewcomer('Add a member', effect, '', {
-    'Show the command': (newcomer) => backend('members/join', newcomer),
-    'Add it for Go’s etcd': async (newcomer) => {
-      const added = await backend('members/add', newcomer);
-      told('member', 'add', newcomer.name, `--peer-urls=${newcomer.peerUrl}`, ...(newcomer.isLearner ? ['--learner'] : []));
-      return added;
-    },
-  });
+  const addFirst = async (/** @type {Newcomer} */ newcomer) => {
+    const added = await (session.hasRoutes ? backend('members/add', newcomer) : addAtGateway(newcomer));
+    told('member', 'add', newcomer.name, `--peer-urls=${newcomer.peerUrl}`, ...(newcomer.isLearner ? ['--learner'] : []));
+    return added;
+  };
+  const start = await (session.hasRoutes
+    ? askForNewcomer('Add a member', 'A new member adds itself, gets all data, and then votes.', '', {
+        'Show the command': (newcomer) => backend('members/join', newcomer),
+        'Add it for Go’s etcd': addFirst,
+      })
+    : askForNewcomer('Add a member', 'Unless it is a learner, it counts for the quorum at once.', '', { Add: addFirst }));
   if (start) {
     await inform(
       `Start ${start.name} on its host`,
@@ -72,6 +75,11 @@ export async function add() {
  * @param {Member} old
  */
 export async function replace(old) {
+  if (!session.hasRoutes) {
+    await inform(`Replace ${old.name}`, h('p', {}, 'With this member, that needs etcdctl console or etcdctl member replace.'));
+    return;
+  }
+
   const effect = old.isUp
     ? `${old.name} stays until the new member votes. Then it is removed, and its process ends.`
     : `If ${old.name} stays down, it is removed first, and cannot come back with its data.`;
@@ -127,6 +135,7 @@ const commandView = (words) =>
 /** @param {string[]} words */
 const startView = (words) => [
   commandView(words),
+  !session.hasRoutes && h('p', {}, 'Add --listen-peer-urls and --listen-client-urls for that host.'),
   h('p', {}, 'Add the flags that the other members have, such as those for TLS and compaction.'),
   session.user &&
     words.includes('--join') &&
@@ -150,8 +159,10 @@ function askForNewcomer(title, effect, proposedName, actions) {
     value: proposedName,
   });
   const pattern = 'https?://.+:\\d+';
-  const peer = h('input', { type: 'url', pattern, placeholder: 'http://192.168.10.117:2380' });
-  const client = h('input', { type: 'url', pattern, placeholder: 'the same host, one port lower' });
+  const required = !session.hasRoutes;
+  const optional = required ? '' : ' (optional)';
+  const peer = h('input', { type: 'url', pattern, required, placeholder: 'http://192.168.10.117:2380' });
+  const client = h('input', { type: 'url', pattern, required, placeholder: !required && 'the same host, one port lower' });
   const learner = h('input', { type: 'checkbox' });
   const fault = h('p', { class: 'fault', role: 'alert' });
   const isReplacement = 'Replace' in actions;
@@ -174,8 +185,8 @@ function askForNewcomer(title, effect, proposedName, actions) {
         { onsubmit: submit },
         h('p', { class: 'about' }, effect),
         h('label', {}, isReplacement ? 'Name of the new member' : 'Name', name),
-        h('label', {}, 'Peer URL (optional)', peer),
-        h('label', {}, 'Client URL (optional)', client),
+        h('label', {}, `Peer URL${optional}`, peer),
+        h('label', {}, `Client URL${optional}`, client),
         !isReplacement && h('label', { class: 'check' }, learner, 'As a learner: it does not vote until you promote it'),
         fault,
         h(

@@ -1,4 +1,5 @@
-import { backend, call, host, session } from './api.js';
+import { host, session } from './api.js';
+import { observeMembers } from './direct.js';
 
 /**
  * The members as `etcdctl member status` sees them from the host of the pages.
@@ -15,7 +16,7 @@ import { backend, call, host, session } from './api.js';
  * @property {string} condition A MemberCondition, in lower case.
  * @property {number} lag Entries of the log that it has not applied yet.
  * @property {string | null} obstacle Why it cannot be removed.
- * @property {Status | null} status Null if the host has no response from it.
+ * @property {Status | null} status Null if there is no response from it.
  *
  * @typedef {object} Status
  * @property {string} version
@@ -36,20 +37,11 @@ import { backend, call, host, session } from './api.js';
  * @property {{ isFault: boolean, text: string, command: string | null }[]} concerns
  */
 
-/** @param {string} decimal */
-export const toHexId = (decimal) => BigInt(decimal).toString(16);
-
-/** @returns {Promise<Pick<Member, 'id' | 'decimal' | 'name'>[]>} */
-export async function members() {
-  const answer = await call('/v3/cluster/member/list', {});
-  return (answer.members ?? []).map((/** @type {any} */ { ID = '0', name = '' }) => ({ id: toHexId(ID), decimal: ID, name }));
-}
-
-/** @returns {Promise<{ list: Member[], verdict: Verdict }>} In the order of their names. */
+/** @returns {Promise<{ list: Member[], verdict: Verdict | null }>} In the order of their names. */
 export async function judgedMembers() {
-  const verdict = await backend('members');
+  const { members, verdict } = await observeMembers();
   /** @type {Member[]} */
-  const list = verdict.members.map((/** @type {any} */ each) => ({ ...each, status: each.status && toStatus(each.status) }));
+  const list = members.map((each) => ({ ...each, status: each.status && toStatus(each.status) }));
   list.sort((one, other) =>
     one.name && other.name ? one.name.localeCompare(other.name, 'en', { numeric: true }) : other.name.length - one.name.length,
   );

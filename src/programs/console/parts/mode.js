@@ -1,7 +1,7 @@
-import { session } from './api.js';
+import { mode, session } from './api.js';
 
 /** The host was started with `--console=read-only` or `--read-only`: nothing on the page writes. */
-export const isReadOnly = document.querySelector('meta[name=console-mode]')?.getAttribute('content') === 'read-only';
+export const isReadOnly = mode === 'read-only';
 
 /** Whether to offer the changes that only root may make. */
 export const mayAdminister = () => session.isRoot && !isReadOnly;

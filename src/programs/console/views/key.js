@@ -1,7 +1,6 @@
 import { call, range, stream, writeIfUnchanged } from '../parts/api.js';
-import { fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
+import { fromParameter, show, toBase64, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
-import { toHexId } from '../parts/cluster.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
 import { drawEditor, reopen } from '../parts/editor.js';

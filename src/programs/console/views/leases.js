@@ -1,6 +1,5 @@
 import { call, range } from '../parts/api.js';
-import { endOfPrefix, fromBase64, preview, show, toBytes, toParameter, toText } from '../parts/bytes.js';
-import { toHexId } from '../parts/cluster.js';
+import { endOfPrefix, fromBase64, preview, show, toBytes, toHexId, toParameter, toText } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { link } from '../parts/route.js';

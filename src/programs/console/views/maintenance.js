@@ -1,7 +1,8 @@
 import { call, session } from '../parts/api.js';
-import { size } from '../parts/bytes.js';
-import { judgedMembers, latestStatus, metrics, series, toHexId } from '../parts/cluster.js';
+import { size, toHexId } from '../parts/bytes.js';
+import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
 import { tell, told } from '../parts/command.js';
+import { callMember } from '../parts/direct.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { mayAdminister } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
@@ -119,7 +120,7 @@ async function compact(revision) {
 async function defragment({ name, decimal, clientUrls }) {
   const effect = 'It writes its database anew, without the free space. Its clients may have to wait meanwhile.';
   if (await confirm(`Defragment ${name}?`, 'Defragment', h('p', {}, effect))) {
-    await call('/v3/maintenance/defragment', {}, { member: decimal });
+    await callMember(decimal, '/v3/maintenance/defragment');
     tell(['defrag'], { endpoint: clientUrls[0] });
     notify(`${name} was defragmented.`);
   }

@@ -90,11 +90,11 @@ export async function view(page, _, signal) {
       fill(verdictPlace, outageView());
       throw error;
     });
-    const state = JSON.stringify([verdict.summary, verdict.concerns]);
+    const state = JSON.stringify([verdict?.summary, verdict?.concerns]);
     if (state !== shownVerdict) {
       // Only after a change, so that what the user has selected stays.
       shownVerdict = state;
-      fill(verdictPlace, verdictView(verdict));
+      fill(verdictPlace, verdict ? verdictView(verdict) : h('p', {}, 'For a verdict on this cluster, use etcdctl console.'));
     }
 
     rows = toRows(list, text);

@@ -1,6 +1,5 @@
 import { backend } from '../parts/api.js';
-import { fromBase64, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
-import { toHexId } from '../parts/cluster.js';
+import { fromBase64, fromParameter, show, toBase64, toHexId, toParameter } from '../parts/bytes.js';
 import { tell } from '../parts/command.js';
 import { diffView } from '../parts/diff.js';
 import { fill, h, whenSeen } from '../parts/dom.js';

@@ -9,9 +9,13 @@ namespace Quorate.Server.Browser;
 /// Serves the console: pages, scripts and styles from the executable. What the pages show and do, they get from the public API
 /// with the rights of whoever is logged in.
 /// </summary>
-internal sealed class ConsolePages(ConsoleMode mode)
+/// <param name="clientUrls">Returns those of all members.</param>
+internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> clientUrls)
 {
     private const string Root = "/console/";
+
+    /// <summary>The only page that may connect to other members.</summary>
+    private const string Connector = Root + "connect.html";
 
     private readonly ConcurrentDictionary<string, ConsoleFile?> _files = new(StringComparer.Ordinal);
 
@@ -35,7 +39,8 @@ internal sealed class ConsolePages(ConsoleMode mode)
         headers.CacheControl = "no-cache";
         headers.Vary = "Accept-Encoding";
         string host = context.Request.Host.Value ?? "";
-        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(host, context.Request.IsHttps))
+        string[] origins = path == Connector ? [.. clientUrls().Select(OriginOf).OfType<string>().Distinct()] : [];
+        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(host, context.Request.IsHttps, origins))
         {
             headers[name] = value;
         }
@@ -69,6 +74,10 @@ internal sealed class ConsolePages(ConsoleMode mode)
 
         return true;
     }
+
+    private static string? OriginOf(string url) =>
+        Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.Scheme is "http" or "https"
+            ? parsed.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped) : null;
 
     private ConsoleFile? Find(string path)
     {

@@ -73,7 +73,7 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, "quietLog secret", "login ann secret", "refusedWrite ann secret", "token ann secret",
-            "ordinaryUser ann secret", "culprit ann secret", "permissions secret", "snapshot secret",
+            "ordinaryUser ann secret", "culprit ann secret", "permissions secret", "snapshot secret", "staticPages secret",
             $"joinAndOutage secret {Host.Loopback().Address}");
     }
 
@@ -104,23 +104,30 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public async Task The_web_console_works_in_read_only_mode_for_a_browser_with_a_client_certificate()
+    public async Task The_web_console_works_in_both_modes_for_a_browser_with_a_client_certificate()
     {
         await ConsoleBrowser.RequireAsync();
         string directory = Directory.CreateTempSubdirectory("quorate-console-").FullName;
         using var authority = new TestAuthority(directory);
         await using var cluster = new TestCluster();
-        var member = new ClusterMember("m1", Host.Loopback() with { Scheme = "https" }, Programs.Etcd);
-        authority.Sign("m1", IPAddress.Parse(member.Host.Address)).Dispose();
         authority.Sign("client").Dispose();
-        (string own, string client) = (Path.Combine(directory, "m1"), Path.Combine(directory, "client"));
-        member.ExtraArguments.AddRange(
-        [
-            "--console=read-only", $"--cert-file={own}.crt", $"--key-file={own}.key", $"--peer-cert-file={own}.crt",
-            $"--peer-key-file={own}.key", $"--trusted-ca-file={authority.CaFile}", "--client-cert-auth",
-        ]);
-        cluster.Members.Add(member);
-        member.Start(cluster.InitialCluster);
+        string client = Path.Combine(directory, "client");
+        foreach (string name in (string[])["m1", "m2"])
+        {
+            var added = new ClusterMember(name, Host.Loopback() with { Scheme = "https" }, Programs.Etcd);
+            authority.Sign(name, IPAddress.Parse(added.Host.Address)).Dispose();
+            string own = Path.Combine(directory, name);
+            added.ExtraArguments.AddRange(
+            [
+                $"--cert-file={own}.crt", $"--key-file={own}.key", $"--peer-cert-file={own}.crt", $"--peer-key-file={own}.key",
+                $"--trusted-ca-file={authority.CaFile}", $"--peer-trusted-ca-file={authority.CaFile}", "--client-cert-auth",
+            ]);
+            cluster.Members.Add(added);
+        }
+
+        ClusterMember member = cluster.Members[0];
+        member.ExtraArguments.Add("--console=read-only");
+        cluster.Members.ForEach(each => each.Start(cluster.InitialCluster));
         string[] options = [$"--cacert={authority.CaFile}", $"--cert={client}.crt", $"--key={client}.key"];
         Ctl ctl = Ctl.To(member) with { Options = options };
         await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "put", "seen", "1");
@@ -130,17 +137,19 @@ public sealed class ConsoleTests
             await ctl.RunAsync(command.Split(' '));
         }
 
-        await RunAsync(cluster, $"readOnly {client} secret", $"certificateUser {string.Join(' ', options)}");
+        await RunAsync(cluster, $"readOnly {client} secret", $"certificateUser {string.Join(' ', options)}",
+            $"pastTheHost {client} secret {cluster.Members[1].Host.ClientUrl}");
         Directory.Delete(directory, recursive: true);
     }
 
     [Fact]
     [Interop]
-    public async Task The_web_console_works_against_Go_etcd_through_etcdctl()
+    public async Task The_web_console_works_against_Go_etcd_through_etcdctl_and_as_static_pages()
     {
         await ConsoleBrowser.RequireAsync();
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
-        await RunAsync(cluster, "goEtcd");
+        string program = Programs.Go("3.5", "etcd");
+        await using TestCluster cluster = await TestCluster.StartAsync([program], "--strict-reconfig-check=false");
+        await RunAsync(cluster, "goEtcd", $"staticGateway {Host.Loopback().Address} {program}");
     }
 
     /// <summary>The members advertise one URL, at which the scenarios first have nothing and then a load balancer.</summary>

@@ -1,8 +1,11 @@
 // The console of clusters with authentication, certificates, tunnels and load balancers.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFile } from 'node:fs/promises';
+import http from 'node:http';
 import http2 from 'node:http2';
 import { connect, createServer } from 'node:net';
+import { extname } from 'node:path';
 import { pipeline } from 'node:stream';
 import { base, button, call, logIn, open, row, serve } from './consoleBrowser.mjs';
 import { start } from './consoleMembers.mjs';
@@ -77,7 +80,8 @@ export async function ordinaryUser(name, password) {
     const defragmenting = page.evaluate(async () => {
       const { call } = await import(new URL('parts/api.js', location.href));
       const { header } = await call('/v3/maintenance/status');
-      await call('/v3/maintenance/defragment', {}, { member: header.member_id });
+      const { callMember } = await import(new URL('parts/direct.js', location.href));
+      await callMember(header.member_id, '/v3/maintenance/defragment');
     });
     await assert.rejects(defragmenting, /permission denied/);
   }
@@ -119,4 +123,99 @@ export async function joinAndOutage(password, address) {
     from: await serve(`--endpoints=${base}`, `--user=root:${password}`),
   });
   await local.locator('.verdict', { hasText: 'no leader' }).waitFor();
+}
+
+/** Hands leadership to the only follower, and back. */
+async function moveLeaderTwice(page) {
+  for (let moves = 0; moves < 2; moves++) {
+    const name = await row(page, 'follower').locator('th div').innerText();
+    await button(row(page, name), 'Make leader').click();
+    await page.getByText(`led by ${name}`).waitFor();
+  }
+}
+
+/** The second member serves the page, and has no certificate for the first. The browser has one. */
+export async function pastTheHost(certificate, password, second) {
+  const files = { certPath: `${certificate}.crt`, keyPath: `${certificate}.key` };
+  const clientCertificates = [base, second].map((origin) => ({ origin, ...files }));
+  const page = await open('members', { from: `${second}/console/`, clientCertificates, ignoreHTTPSErrors: true });
+  await logIn(page, 'root', password);
+  await row(page, 'm1').getByText('% in use').waitFor();
+  await moveLeaderTwice(page);
+  await page.getByRole('link', { name: 'Maintenance' }).click();
+  const [response] = await Promise.all([page.waitForResponse('**/v3/maintenance/defragment'), defragment(page, 'm1')]);
+  assert.equal(new URL(response.url()).origin, base);
+  await page.getByText('m1 was defragmented.').waitFor();
+
+  // A refused token neither opens the login nor turns the member red.
+  await page.route(`${base}/**`, (route) => route.fulfill({ status: 401, json: { code: 16, message: 'invalid auth token' } }));
+  await page.getByRole('link', { name: 'Members' }).click();
+  await row(page, 'm1').getByText('connected').waitFor();
+  assert.equal(await page.locator('dialog, tr .state.bad').count(), 0);
+}
+
+/** Opens the source files of the console from a plain web server. */
+async function openStatic(place) {
+  const types = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
+  const server = http.createServer(async (request, response) => {
+    const path = request.url.split('?')[0];
+    const content = await readFile(new URL(`pages${path}`, import.meta.url)).catch(() => null);
+    response.writeHead(content ? 200 : 404, { 'content-type': types[extname(path)] ?? 'text/plain' }).end(content);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return open(place, { from: `http://127.0.0.1:${server.address().port}/index.html?member=${base}` });
+}
+
+/** Static pages use the routes of the member in ?member=. A member's own pages refuse that parameter. */
+export async function staticPages(password) {
+  const page = await openStatic('members');
+  await logIn(page, 'root', password);
+  await page.locator('.verdict h2').waitFor();
+  await page.getByRole('link', { name: 'Sizes' }).click();
+  await page.locator('.treemap').waitFor();
+  await page.goto(`${base}/console/?member=${new URL(page.url()).origin}`);
+  await page.getByText('Remove ?member=').waitFor();
+}
+
+/** Static pages manage a cluster that has only the JSON gateway, and name etcdctl console for the rest. */
+export async function staticGateway(address, ...program) {
+  const page = await openStatic('members');
+  const [peer, client] = [2380, 2379].map((port) => `http://${address}:${port}`);
+  await button(page, 'Add a member').click();
+  await page.getByLabel('Name').fill('m2');
+  await page.getByLabel('Peer URL').fill(peer);
+  await page.getByLabel('Client URL').fill(client);
+  await page.getByLabel('As a learner').check();
+  await button(page, 'Add').click();
+  const command = (await page.textContent('dialog pre')).replace('etcd', `'${program.join(' ')}'`);
+  start(`${command} --listen-peer-urls=${peer} --listen-client-urls=${client} --log-level=fatal`);
+  await button(page, 'Close').click();
+  await row(page, 'm2').getByText('caught up').waitFor();
+  await button(page, 'Promote').click();
+  await moveLeaderTwice(page);
+
+  const visit = (place) => page.goto(page.url().replace(/#.*/, `#/${place}`));
+  await visit('maintenance');
+  await defragment(page, 'm2');
+  await page.getByText('m2 was defragmented.').waitFor();
+  assert.deepEqual(await Promise.all([base, client].map(defragmentations)), [0, 1]);
+
+  // The URL of m2 now leads to m1.
+  await page.route(`${client}/**`, (route) => route.continue({ url: route.request().url().replace(client, base) }));
+  await defragment(page, 'm2');
+  await page.getByText('cannot reach that member').waitFor();
+
+  const headings = { sizes: 'Sizes', calls: 'Calls', 'undo?revision=1': 'back to', load: 'Load' };
+  for (const [place, heading] of Object.entries(headings)) {
+    await visit(place);
+    await page.locator('main', { hasText: heading }).getByText('needs etcdctl console').waitFor();
+  }
+
+  await page.locator('figure', { hasText: 'Memory' }).waitFor();
+  await visit('key?key=/key');
+  await page.locator('.history li', { hasText: 'one' }).waitFor();
+  await visit('members');
+  await button(row(page, 'm2'), 'Remove').click();
+  await button(page.getByRole('dialog'), 'Remove').click();
+  await page.getByText('1 member, led by m1').waitFor();
 }

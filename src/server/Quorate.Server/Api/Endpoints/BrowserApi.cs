@@ -24,7 +24,8 @@ internal sealed class BrowserApi
     private BrowserApi(ServiceContext services, GrpcDispatcher dispatcher)
     {
         _services = services;
-        _pages = new ConsolePages(services.Options.Console);
+        _pages = new ConsolePages(services.Options.Console,
+            () => services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
         _backend = new ConsoleBackend(services, dispatcher);
         _history = new MemberHistory(services.Member);
     }

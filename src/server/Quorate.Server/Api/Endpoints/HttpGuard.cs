@@ -32,7 +32,9 @@ internal static class HttpGuard
 
         // The gateway takes no user from a certificate. The console knows that and asks for a login, so it needs no warning.
         string origin = BrowserOrigin.Of(context.Request);
-        bool isConsole = origin.Length > 0 && BrowserOrigin.IsOwn(origin, context.Request);
+        bool isOfMember = origin.Length > 0
+            && BrowserOrigin.IsListed(origin, [.. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
+        bool isConsole = isOfMember || (origin.Length > 0 && BrowserOrigin.IsOwn(origin, context.Request));
         if (isTls && services.Options.ClientCertAuth && services.Options.EnableGateway && services.Member.Auth.IsEnabled
             && !isConsole && path.StartsWith("/v3/", StringComparison.Ordinal)
             && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate).Length > 0)
@@ -48,9 +50,8 @@ internal static class HttpGuard
         bool isOpen = (origins.Count == 0 || origins.Contains("*"))
             && (origin.Length == 0 || context.Connection.ClientCertificate is null);
 
-        // The members' own URLs are allowed too, because the console of Quorate 0.3.0 requests the status of the others.
-        bool isListed = !isOpen && origin.Length > 0 && BrowserOrigin.IsListed(
-            origin, [.. origins, .. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
+        // The members' own URLs are allowed too, because the console of one member may call the others.
+        bool isListed = isOfMember || (!isOpen && origin.Length > 0 && BrowserOrigin.IsListed(origin, origins));
         if (!isOpen && origin.Length > 0 && !isListed && !isConsole && context.Request.Method != "OPTIONS")
         {
             // Refuse every kind of request: browsers send a simple POST or open a WebSocket without a CORS preflight.

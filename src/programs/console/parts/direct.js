@@ -1,0 +1,180 @@
+import { ApiError, backend, call, errorOf, extra, host, isStatic, requestOf, session } from './api.js';
+import { toHexId } from './bytes.js';
+
+/**
+ * What the browser does itself when the host cannot: the host may lack the ConsoleRoutes, or a certificate that the browser has.
+ *
+ * @typedef {Omit<import('./cluster.js').Member, 'status'> & { status: any }} Listed With its status as the gateway has it.
+ */
+
+const STATUS = '/v3/maintenance/status';
+const TIMEOUT = 2000;
+
+/** How often a URL must lead to the member before a change. It may belong to a load balancer. */
+const PROOFS = 16;
+
+/** How long polling skips a member that did not respond, so that timeouts do not slow down every refresh. */
+const PAUSE = 10_000;
+
+/** @type {Map<string, number>} By member ID. */
+const pausedUntil = new Map();
+
+/** @type {{ urls: string, frame: HTMLIFrameElement, loaded: Promise<unknown> } | undefined} */
+let connector;
+
+/** @returns {Promise<{ members: Listed[], verdict: import('./cluster.js').Verdict | null }>} */
+export async function observeMembers() {
+  const verdict = await (session.hasRoutes ? backend('members') : extra('/quorate/verdict'));
+  /** @type {Listed[]} */
+  const members = session.hasRoutes ? verdict.members : await listAtGateway(verdict?.members ?? []);
+  const unasked = members.filter((each) => ['connected', 'silent'].includes(each.condition));
+  await Promise.all(unasked.map(async (each) => (each.status ??= await pollStatus(each, members))));
+  const last = Math.max(...members.map(({ status }) => Number(status?.raftIndex ?? 0)));
+  for (const each of unasked.filter(({ status }) => status)) {
+    Object.assign(each, { condition: 'running', isUp: true, lag: Math.max(0, last - (each.status.raftAppliedIndex ?? last)) });
+  }
+
+  return { members, verdict };
+}
+
+/**
+ * Makes a call at one given member, or fails.
+ *
+ * @param {string} member Its decimal ID.
+ * @param {string} path
+ * @param {object} [request]
+ */
+export async function callMember(member, path, request = {}) {
+  try {
+    return await backend('relay', { member, path, request });
+  } catch (error) {
+    // After any other error, the member may have received the request.
+    if (session.hasRoutes && !String(error).includes('cannot be reached from here')) {
+      throw error;
+    }
+
+    const all = await listAtGateway([]);
+    const urls = all.find((each) => each.decimal === member)?.clientUrls ?? [];
+    for (const url of usable(session.hasRoutes ? urls : [...urls, host], member, all)) {
+      const proofs = await Promise.all(Array.from({ length: PROOFS }, () => statusAt(url, member, all, 3 * TIMEOUT)));
+      if (proofs.every(Boolean)) {
+        return send(url + path, request, all);
+      }
+    }
+
+    throw session.hasRoutes ? error : new ApiError('the browser cannot reach that member; use etcdctl console', 14);
+  }
+}
+
+/**
+ * Adds a member, and returns the settings that `etcdctl member add` prints.
+ *
+ * @param {import('./changes.js').Newcomer} newcomer
+ */
+export async function addAtGateway({ name, peerUrl, clientUrl, isLearner }) {
+  const others = await listAtGateway([]);
+  if (others.some((each) => each.name === name)) {
+    throw new ApiError(`The member ${name} has this name.`, 3);
+  }
+
+  await call('/v3/cluster/member/add', { peerURLs: [peerUrl], isLearner });
+  const peers = others.flatMap((each) => each.peerUrls.map((url) => `${each.name || each.id}=${url}`));
+  const flags = {
+    '--name': name,
+    '--initial-advertise-peer-urls': peerUrl,
+    '--advertise-client-urls': clientUrl,
+    '--initial-cluster': [...peers, `${name}=${peerUrl}`].join(),
+    '--initial-cluster-state': 'existing',
+  };
+  return { command: ['etcd', ...Object.entries(flags).flat()] };
+}
+
+/**
+ * @param {{ id: string, isUp: boolean }[]} judged The members in the verdict of Quorate 0.3.0. Go etcd has none.
+ * @returns {Promise<Listed[]>}
+ */
+async function listAtGateway(judged) {
+  const [{ members }, own] = await Promise.all([call('/v3/cluster/member/list'), call(STATUS)]);
+  return members.map((/** @type {any} */ { ID, name = '', peerURLs = [], clientURLs = [], isLearner = false }) => {
+    const isUp = judged.some((each) => each.id === ID && each.isUp);
+    const ifStarted = isUp ? 'connected' : 'silent';
+    return {
+      id: toHexId(ID),
+      decimal: ID,
+      name,
+      peerUrls: peerURLs,
+      clientUrls: clientURLs,
+      isLearner,
+      isLeader: own.leader === ID,
+      isUp,
+      condition: name ? ifStarted : 'unstarted',
+      lag: 0,
+      obstacle: null,
+      status: own.header.member_id === ID ? own : null,
+    };
+  });
+}
+
+/** @type {(member: Listed, all: Listed[]) => Promise<any>} */
+async function pollStatus({ decimal, clientUrls }, all) {
+  if (performance.now() >= (pausedUntil.get(decimal) ?? 0)) {
+    for (const url of usable(clientUrls, decimal, all)) {
+      const status = await statusAt(url, decimal, all, TIMEOUT);
+      if (status) {
+        return status;
+      }
+    }
+
+    pausedUntil.set(decimal, performance.now() + PAUSE);
+  }
+
+  return null;
+}
+
+/** @type {(urls: string[], member: string, all: Listed[]) => string[]} None in `etcdctl console`, which has the credentials. */
+function usable(urls, member, all) {
+  const shared = all.flatMap((each) => (each.decimal === member ? [] : each.clientUrls));
+  const scheme = session.token && host.startsWith('https:') ? /^https:/ : /^https?:/;
+  return urls.filter((url) => session.canLogIn && scheme.test(url) && !shared.includes(url));
+}
+
+/** @type {(url: string, member: string, all: Listed[], timeout: number) => Promise<any>} Null unless that member responds. */
+async function statusAt(url, member, all, timeout) {
+  const status = await send(url + STATUS, {}, all, timeout).catch(() => null);
+  return status?.header?.member_id === member ? status : null;
+}
+
+/**
+ * Never opens the login: a member that has started from a snapshot does not know earlier tokens.
+ *
+ * @type {(url: string, request: object, all: Listed[], timeout?: number) => Promise<any>}
+ */
+async function send(url, request, all, timeout) {
+  const sender = isStatic ? window : await connectorFor(all);
+  const signal = timeout ? AbortSignal.timeout(timeout) : null;
+  const response = await sender.fetch(url, { ...requestOf(request), redirect: 'error', signal });
+  if (!response.ok) {
+    throw errorOf(await response.text(), response.status);
+  }
+
+  return response.json();
+}
+
+/**
+ * A member's pages may connect only to their origin. This frame may connect to the members that there were when it was loaded.
+ * An earlier frame stays, because removing it would end its calls in flight.
+ *
+ * @param {Listed[]} all
+ */
+async function connectorFor(all) {
+  const urls = String(all.flatMap((each) => each.clientUrls).sort());
+  if (connector?.urls !== urls) {
+    const frame = Object.assign(document.createElement('iframe'), { hidden: true, src: 'connect.html' });
+    connector = { urls, frame, loaded: new Promise((resolve) => (frame.onload = resolve)) };
+    document.body.append(frame);
+  }
+
+  const { frame, loaded } = connector;
+  await loaded;
+  return /** @type {Window} */ (frame.contentWindow);
+}
