@@ -100,6 +100,7 @@ export async function call(path, body = {}, options = {}) {
  * @returns {Promise<Response>} A successful one, whose body is not read yet.
  */
 export async function post(path, body, { signal }) {
+  const { token } = session;
   /** @type {Response} */
   let response;
   try {
@@ -117,7 +118,7 @@ export async function post(path, body, { signal }) {
   }
 
   const error = errorOf(await response.text(), response.status);
-  throw path === '/v3/auth/authenticate' ? error : noticed(error);
+  throw path === '/v3/auth/authenticate' ? error : noticed(error, token);
 }
 
 /** @type {(body: object) => RequestInit} */
@@ -127,9 +128,12 @@ export const requestOf = (body) => ({
   body: JSON.stringify(body),
 });
 
-/** @param {ApiError} error */
-function noticed(error) {
-  if (error.wantsLogin) {
+/**
+ * @param {ApiError} error
+ * @param {string} token That of the request. Its refusal may arrive after a new login.
+ */
+function noticed(error, token) {
+  if (error.wantsLogin && token === session.token) {
     observer.onLoginWanted();
   }
 
@@ -145,6 +149,7 @@ function noticed(error) {
  * @returns {Promise<any>}
  */
 export async function backend(name, body = {}, { signal, onProgress } = {}) {
+  const { token } = session;
   const response = await post(`/quorate/console/${name}`, body, { signal }).catch((error) => {
     if (isStatic && error.code === 5) {
       session.hasRoutes = false;
@@ -166,7 +171,7 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
     for (const line of lines.filter(Boolean)) {
       const { result, error, progress } = JSON.parse(line);
       if (error) {
-        throw noticed(new ApiError(error.message, error.code));
+        throw noticed(new ApiError(error.message, error.code), token);
       }
 
       if (result) {
@@ -199,9 +204,10 @@ export function errorOf(text, status) {
  * @returns {Promise<any>}
  */
 export async function extra(path, signal) {
+  const { token } = session;
   try {
-    const response = await fetch(host + path, { headers: session.token ? { authorization: session.token } : {}, signal });
-    if (response.status === 401) {
+    const response = await fetch(host + path, { headers: token ? { authorization: token } : {}, signal });
+    if (response.status === 401 && token === session.token) {
       observer.onLoginWanted();
     }
 
