@@ -119,8 +119,8 @@ public sealed class ConsoleTests
             string own = Path.Combine(directory, name);
             added.ExtraArguments.AddRange(
             [
-                $"--cert-file={own}.crt", $"--key-file={own}.key", $"--peer-cert-file={own}.crt", $"--peer-key-file={own}.key",
-                $"--trusted-ca-file={authority.CaFile}", $"--peer-trusted-ca-file={authority.CaFile}", "--client-cert-auth",
+                $"--cert-file={own}.crt", $"--key-file={own}.key", "--peer-auto-tls",
+                $"--trusted-ca-file={authority.CaFile}", "--client-cert-auth",
             ]);
             cluster.Members.Add(added);
         }

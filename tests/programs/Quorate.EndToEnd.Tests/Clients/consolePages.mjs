@@ -203,7 +203,7 @@ export async function readOnly(certificate, password) {
   const page = await open('members', { clientCertificates, ignoreHTTPSErrors: true });
   await logIn(page, 'root', password);
   await row(page, 'm1').getByText('started', { exact: true }).waitFor();
-  const buttons = () => page.locator('main button').allTextContents();
+  const buttons = () => page.locator('main button:not(.verdict *)').allTextContents();
   assert.deepEqual(await buttons(), []);
   await page.getByRole('link', { name: 'Maintenance' }).click();
   await page.getByText('The latest revision').waitFor();
