@@ -132,9 +132,9 @@ internal static class SpaceReader
                 request.Revision = 0;
             }
             catch (EtcdException error)
-                when (error.Code is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded && request.Limit > FirstPageKeys)
+                when (error.Code is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded && request.Limit > 1)
             {
-                request.Limit = FirstPageKeys;
+                request.Limit = request.Limit > FirstPageKeys ? FirstPageKeys : 1;
             }
         }
     }

@@ -9,4 +9,7 @@ internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Ta
 {
     /// <summary>The flags with which etcdctl finds its credentials; null on a member, where the page logs in.</summary>
     public IReadOnlyList<string>? Flags { get; init; }
+
+    /// <summary>The largest request that the cluster accepts. Only a member knows it.</summary>
+    public int MaxMessageBytes { get; init; } = 12 * 1024 * 1024;
 }

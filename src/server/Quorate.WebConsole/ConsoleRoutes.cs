@@ -14,7 +14,6 @@ internal static class ConsoleRoutes
     public const string Prefix = "/quorate/console/";
 
     private const int MaxRequestBytes = 64 * 1024;
-    private const int MaxBulkRequestBytes = 16 * 1024 * 1024;
     private const int MaxWaitingLines = 64;
 
     /// <summary>Empty lines keep proxies from closing the connection, and only a write shows that a page has gone.</summary>
@@ -23,17 +22,20 @@ internal static class ConsoleRoutes
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
-        ["sizes"] = new(SizesRoute.MeasureAsync),
+        ["sizes"] = new(SizesRoute.MeasureAsync, IsReport: true),
         ["relay"] = new(RelayRoute.CallAsync),
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
-        ["top"] = new(CallRoutes.TopAsync),
-        ["calls"] = new(CallRoutes.ListAsync),
+        ["top"] = new(CallRoutes.TopAsync, IsReport: true),
+        ["calls"] = new(CallRoutes.ListAsync, IsReport: true),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, IsBulk: true),
         ["undo/write"] = new(UndoRoutes.WriteAsync, Writes: true, IsBulk: true),
     };
+
+    /// <summary>Whether the route at a path holds responses of members that can have megabytes.</summary>
+    public static bool IsReport(string path) => s_routes.GetValueOrDefault(path[Prefix.Length..]) is { IsReport: true };
 
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>
     public static async Task RespondAsync(ConsoleCaller caller, string path, Stream input, Stream output,
@@ -78,13 +80,9 @@ internal static class ConsoleRoutes
     private static async Task ServeAsync(Route route, ConsoleCaller caller, Stream input, Stream output,
         CancellationToken cancellation)
     {
-        int limit = route is { IsBulk: true, Writes: true } ? MaxBulkRequestBytes : MaxRequestBytes;
-        using var body = JsonDocument.Parse(await ReadAsync(input, limit, cancellation));
-        if (body.RootElement.ValueKind != JsonValueKind.Object)
-        {
-            throw new FormatException("the request is not a JSON object");
-        }
-
+        long base64Bytes = route is { IsBulk: true, Writes: true } ? 4L * caller.MaxMessageBytes / 3 : 0;
+        int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
+        using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
         await output.WriteAsync(ToLine("result", result), cancellation);
     }
@@ -139,7 +137,8 @@ internal static class ConsoleRoutes
     }
 
     /// <param name="IsBulk">Whether it holds values, and so runs in the <see cref="BulkQueue"/>.</param>
-    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, bool Writes = false, bool IsBulk = false);
+    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, bool Writes = false, bool IsBulk = false,
+        bool IsReport = false);
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

@@ -25,8 +25,7 @@ internal sealed class RelayRoute(ConsoleCall call, JsonMethod method, byte[] req
     public static async Task<JsonObject> CallAsync(ConsoleCall call)
     {
         var method = JsonMethod.Find(call.Text("path"), call.Caller.IsReadOnly);
-        if (method.Grpc.Type != MethodType.Unary || !(method.Grpc.ServiceName == Maintenance.Descriptor.FullName
-            || method.Grpc.ServiceName.StartsWith("quoratepb.", StringComparison.Ordinal)))
+        if (method.Grpc.Type != MethodType.Unary || method.Grpc.ServiceName != Maintenance.Descriptor.FullName)
         {
             throw new ArgumentException($"{method.Grpc.Name} cannot be sent to a chosen member");
         }

@@ -50,8 +50,13 @@ public sealed class ConsoleServerTests
     [InlineData("quorate/console/relay", "[]", 3)]
     [InlineData("quorate/console/relay", """{"path":"/v3/kv/range","member":"1"}""", 3)]
     [InlineData("quorate/console/members/replace", """{"member":"-1"}""", 3)]
+    [InlineData("quorate/console/calls", """{"user":"\ud800"}""", 3)]
     public Task An_invalid_request_gets_an_error(string path, string body, int code) => ServeAsync(false, async http =>
         Assert.Contains($"{{\"error\":{{\"code\":{code},", await PostAsync(http, $"../{path}", body)));
+
+    [Fact]
+    public Task A_request_with_too_many_tokens_is_refused() => ServeAsync(false, async http => Assert.Contains("JSON tokens",
+        await PostAsync(http, "../quorate/console/relay", $$"""{"steps":[{{string.Join(',', new int[10_000])}}]}""")));
 
     private static async Task<string> PostAsync(HttpClient http, string path, string body, params (string, string)[] headers)
     {
@@ -78,7 +83,10 @@ public sealed class ConsoleServerTests
         });
         using var stop = new CancellationTokenSource();
         using var server = new ConsoleServer(client, port: 0, isReadOnly, []);
-        using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { BaseAddress = new Uri(server.Url) };
+
+        // HttpListener sends two responses for an unknown host, so connections are not reused.
+        var handler = new SocketsHttpHandler { UseProxy = false, PooledConnectionLifetime = TimeSpan.Zero };
+        using var http = new HttpClient(handler) { BaseAddress = new Uri(server.Url) };
         Task running = server.RunAsync(stop.Token);
         await use(http);
         await stop.CancelAsync();

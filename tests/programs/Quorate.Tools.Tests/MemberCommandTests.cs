@@ -124,6 +124,22 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(7, true, "can lose 1 more member")]
+    [InlineData(7, false, "cannot lose a member")]
+    [InlineData(8, true, "cannot lose a member")]
+    public async Task Member_status_uses_the_contacts_of_another_member_behind_a_load_balancer(int cluster, bool hasLeader,
+        string verdict)
+    {
+        Add(0xb2, "m2");
+        Add(0xc3, "m3");
+        _contacts.Response = new() { Header = new() { ClusterId = (ulong)cluster, MemberId = 0xb2 }, KnowsLeader = hasLeader };
+        _contacts.Response.Contacts.Add(new Contact { MemberId = 0xa1, IsConnected = hasLeader });
+        _contacts.Response.Contacts.Add(new Contact { MemberId = 0xc3, IsConnected = true });
+
+        Assert.Contains(verdict, (await RunAsync("member status")).Output, StringComparison.Ordinal);
+    }
+
     /// <summary>The new member never starts in this test, so "member replace" times out with exit code 5.</summary>
     [Fact]
     public async Task Member_replace_prints_how_to_start_the_new_member()

@@ -33,8 +33,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         Answer source = answers.Where(each => !each.Status.IsLearner).OrderByDescending(each => each.Status.Leader != 0)
             .ThenByDescending(each => each.Status.Header.RaftTerm).ThenByDescending(each => each.Status.Leader == each.Id)
             .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
-        Task<Answer[]> reads = Task.WhenAll(answers.DistinctBy(each => each.Id).Select(each =>
-            each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
+        ContactListResponse[] strays = [.. answers.Select(each => each.Stray).OfType<ContactListResponse>()];
+        Task<Answer[]> reads = Task.WhenAll(answers.OrderBy(each => each.Stray is not null).DistinctBy(each => each.Id)
+            .Select(each => each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
         bool isConfirmed = await ListAsync(source, cancellation).ConfigureAwait(false);
 
         // If the leader cannot read either, a failed read says nothing about a member.
@@ -53,7 +54,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         isConfirmed |= answers.Count(each => !each.Status.IsLearner && each.Status.Leader == named)
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
-        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, leader))], leader != 0, alarms);
+        Contact[] heard = [.. strays.SelectMany(each => ContactsOf(each, leader))];
+        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader))], leader != 0,
+            alarms);
         return new ClusterLook(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
             answers.ToDictionary(each => each.Id, each => each.Url))
         {
@@ -73,14 +76,25 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();
 
-    private static MemberObservation Observe(Member member, List<Answer> answers, ulong leader)
+    /// <summary>A report also shows that its sender runs. One that is cut off from the leader says nothing.</summary>
+    private static Contact[] ContactsOf(ContactListResponse report, ulong leader)
+    {
+        ulong sender = report.Header.MemberId;
+        bool hasLeader = report.KnowsLeader
+            && (sender == leader || report.Contacts.Any(each => each.MemberId == leader && each.IsConnected));
+        return hasLeader || leader == 0
+            ? [new Contact { MemberId = sender, IsConnected = true, Report = report }, .. report.Contacts] : [];
+    }
+
+    private static MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader)
     {
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
 
         // A member that is cut off from the leader says nothing about the others.
         Answer[] witnesses = [.. answers.Where(each => each.Status.Leader == leader || leader == 0)];
-        Contact[] contacts = [.. witnesses.SelectMany(each => each.Contacts).Where(contact => contact.MemberId == member.ID)];
+        Contact[] contacts =
+            [.. witnesses.SelectMany(each => each.Contacts).Concat(heard).Where(contact => contact.MemberId == member.ID)];
         bool isConfirmed = witnesses.Any(each => (each.Id == leader || leader == 0)
             && each.Contacts.Any(contact => contact.MemberId == member.ID));
         MemberCondition condition = status switch
@@ -226,7 +240,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
                 .ConfigureAwait(false);
             if (told.Header?.MemberId != status.Header.MemberId)
             {
-                return new Answer(url, status, []);
+                return new Answer(url, status, []) { Stray = told.Header?.ClusterId == status.Header.ClusterId ? told : null };
             }
 
             return new Answer(url, status, told.Contacts)
@@ -253,6 +267,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         public bool HasDiverged { get; init; }
 
         public ContactListResponse? Report { get; init; }
+
+        /// <summary>The report of another member, to which a load balancer has passed the second call.</summary>
+        public ContactListResponse? Stray { get; init; }
 
         public string? QuorateVersion { get; init; }
 

@@ -101,7 +101,8 @@ export function whenSeen(element, callback, signal) {
 
 /**
  * Runs something at once and then at an interval, also after it failed; never twice at once, not while the page is hidden, and at most half of
- * the time.
+ * the time. After an authentication error it waits for a click, because each retry costs an audit record or a password hash.
+ * A login draws the page again.
  *
  * @param {() => Promise<void>} work
  * @param {number} interval Milliseconds.
@@ -116,8 +117,17 @@ export async function repeat(work, interval, signal, fault) {
         () => null,
         (reason) => reason,
       );
+      const isRefused = error?.wantsLogin || /authentication failed/.test(error?.message);
       if (fault && !signal.aborted) {
-        fill(fault, error && `${error.message}. The page shows what was known last.`);
+        fill(fault, error && `${error.message}. The page shows what was known last.`, isRefused && ' Click on it to retry.');
+      }
+
+      if (isRefused && !signal.aborted) {
+        await new Promise((resolve) => {
+          document.getElementById('main')?.addEventListener('click', resolve, { once: true, signal });
+          signal.addEventListener('abort', resolve, { once: true });
+        });
+        continue;
       }
     }
 

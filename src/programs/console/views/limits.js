@@ -44,8 +44,18 @@ export async function view(page, _, signal) {
   told('limit', 'list');
   const update = async () => {
     const { limits = [] } = await call('/v3/limit/list', {}, { signal }).catch((error) => {
-      throw error instanceof ApiError && error.code === 5 ? new Error('Only members of Quorate have limits') : error;
+      if (error instanceof ApiError && [5, 12].includes(error.code)) {
+        return { limits: null };
+      }
+
+      throw error;
     });
+    table.element.hidden = !limits;
+    if (!limits) {
+      fill(summary, 'Go etcd has no limits for users or prefixes.');
+      return;
+    }
+
     fill(summary, limits.length ? 'Writes, watchers and refusals are those of this member.' : 'Set one with etcdctl limit set.');
     table.update(limits);
   };

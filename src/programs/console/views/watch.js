@@ -136,6 +136,12 @@ export async function view(page, parameters, signal) {
         }
       },
       onEnd: (reason) => {
+        if (/authentication failed|invalid auth token|user name is empty/.test(reason)) {
+          tell(`Click on the page to connect again: ${reason}`);
+          page.addEventListener('click', connect, { once: true, signal });
+          return;
+        }
+
         tell(`Connecting again: ${reason}`);
         setTimeout(connect, 1000);
       },

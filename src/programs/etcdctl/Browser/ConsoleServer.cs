@@ -31,7 +31,8 @@ internal sealed class ConsoleServer : IDisposable
         _caller = new ConsoleCaller(client, isReadOnly, IsRootAsync) { Flags = flags };
         _bridge = new GrpcBridge(client.Connection, isReadOnly);
         _documents = new MemberDocuments(client.Connection);
-        string origin = $"http://127.0.0.1:{(port == 0 ? FindFreePort() : port)}";
+        port = port == 0 ? FindFreePort() : port;
+        string origin = $"http://127.0.0.1:{port}";
         Url = origin + _root + Pages;
         try
         {
@@ -42,6 +43,8 @@ internal sealed class ConsoleServer : IDisposable
         {
             throw new CommandException(ExitCodes.Error, $"cannot listen on {origin}: {error.Message}");
         }
+
+        AddLocalhost(port);
     }
 
     public string Url { get; }
@@ -70,6 +73,22 @@ internal sealed class ConsoleServer : IDisposable
         using var probe = new TcpListener(IPAddress.Loopback, 0);
         probe.Start();
         return ((IPEndPoint)probe.LocalEndpoint).Port;
+    }
+
+    /// <summary>HttpListener serves only the names that it was given, and listens at their first address.</summary>
+    private void AddLocalhost(int port)
+    {
+        try
+        {
+            if (Dns.GetHostAddresses("localhost").All(IPAddress.IsLoopback))
+            {
+                _listener.Prefixes.Add($"http://localhost:{port}/");
+            }
+        }
+        catch (Exception error) when (error is SocketException or HttpListenerException)
+        {
+            // The printed URL works without that name.
+        }
     }
 
     private async Task HandleAsync(HttpListenerContext http, CancellationToken stop)
@@ -135,7 +154,7 @@ internal sealed class ConsoleServer : IDisposable
 
     /// <summary>Even with the token, other origins are refused, and so are names that DNS rebinding has pointed here.</summary>
     private bool IsAllowed(HttpListenerRequest request, string path) =>
-        request.UserHostName?.Split(':')[0] == "127.0.0.1"
+        request.UserHostName?.Split(':')[0] is "127.0.0.1" or "localhost"
         && (request.Headers["Origin"] is not { } origin || origin == $"http://{request.UserHostName}")
         && path.Length > _root.Length
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(path[.._root.Length]), Encoding.UTF8.GetBytes(_root));

@@ -10,12 +10,14 @@ namespace Quorate.Server.Browser;
 /// Creates the clients with which a member acts for the users of its console. They reach this member within the process, and the
 /// others at their client URLs. They have the user's token, and never a certificate of the member.
 /// </summary>
-internal sealed class CallerClients
+/// <param name="maxMessageBytes">The largest request that the member accepts. A response with one key is no larger.</param>
+internal sealed class CallerClients(int maxMessageBytes)
 {
     /// <summary>Stands for this member, and is never dialled.</summary>
     private const string Self = "0.0.0.0:1";
 
-    private const int MaxResponseBytes = 32 * 1024 * 1024;
+    /// <summary>Responses are outside the member's memory budget. A larger page is read again with fewer keys.</summary>
+    private const int MaxResponseBytes = 4 * 1024 * 1024;
 
     /// <summary>Pages ask every second, and each failed handshake is a line in the other member's log.</summary>
     private static readonly TimeSpan s_distrust = TimeSpan.FromMinutes(1);
@@ -32,7 +34,7 @@ internal sealed class CallerClients
         {
             Endpoints = [$"http://{Self}"],
             Token = token.Length > 0 ? token : null,
-            MaxReceiveBytes = MaxResponseBytes,
+            MaxReceiveBytes = Math.Max(MaxResponseBytes, maxMessageBytes),
             WrapHandler = network => new Router(this, serve, FindObstacle) { InnerHandler = network },
         });
 

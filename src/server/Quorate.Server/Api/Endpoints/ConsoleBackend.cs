@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
@@ -16,7 +17,13 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
     /// <summary>Limits each of three groups, so that neither strangers nor ordinary users can lock root out.</summary>
     private const int MaxInFlight = 32;
 
-    private readonly CallerClients _clients = new();
+    /// <summary>Limits each group at each route that holds large responses of members. Further requests wait.</summary>
+    private const int MaxReports = 2;
+
+    private static readonly TimeSpan s_maxWait = TimeSpan.FromSeconds(30);
+
+    private readonly ConcurrentDictionary<(int Group, string Path), SemaphoreSlim> _reports = new();
+    private readonly CallerClients _clients = new(services.MaxReceiveBytes);
     private readonly int[] _inFlight = new int[3];
 
     public async Task HandleAsync(HttpContext http, string path, AuthInfo? user)
@@ -36,14 +43,22 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
         bool isRoot = IsRoot(user);
         int group = (user is null ? 0 : 1) + (isRoot ? 1 : 0);
+        SemaphoreSlim? queue = ConsoleRoutes.IsReport(path) ? _reports.GetOrAdd((group, path), _ => new(MaxReports)) : null;
+        bool isAdmitted = false;
         try
         {
-            await (Interlocked.Increment(ref _inFlight[group]) <= MaxInFlight ? RespondAsync(http, path, isRoot)
+            isAdmitted = Interlocked.Increment(ref _inFlight[group]) <= MaxInFlight
+                && (queue is null || await queue.WaitAsync(s_maxWait, http.RequestAborted));
+            await (isAdmitted ? RespondAsync(http, path, isRoot)
                 : HttpEndpoints.TextAsync(http, StatusCodes.Status429TooManyRequests, "too many requests of consoles\n"));
         }
         finally
         {
             Interlocked.Decrement(ref _inFlight[group]);
+            if (isAdmitted)
+            {
+                queue?.Release();
+            }
         }
     }
 
@@ -61,7 +76,10 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
         // nginx would hold the progress back.
         http.Response.Headers["X-Accel-Buffering"] = "no";
-        var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot));
+        var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot))
+        {
+            MaxMessageBytes = services.MaxReceiveBytes,
+        };
         await ConsoleRoutes.RespondAsync(caller, path, http.Request.Body, http.Response.Body, http.RequestAborted);
     }
 
