@@ -37,7 +37,8 @@ public static class ObservingRows
         var watch = Stopwatch.StartNew();
         JsonNode total = JsonNode.Parse(server.RunEtcdctl("du", "-w=json"))!["total"]!;
         watch.Stop();
-        long bytes = Enumerable.Range(0, Keys).Sum(each => (long)Requests.Key(FolderOf(each), each).Length + ValueSize + Overhead);
+        long bytes = Enumerable.Range(0, Keys)
+            .Sum(each => (long)Requests.Key(FolderOf(each), each).Length + ValueSize + Overhead);
         return
         [
             new("du ms", watch.Elapsed.TotalMilliseconds), new("du error, keys", (long)total["keys"]! - Keys),
