@@ -40,6 +40,7 @@ internal sealed class Applier : Worker
     private readonly LocalHistory _history;
     private readonly RequestApplier _requests;
     private readonly ProposalTable _table;
+    private readonly CommitTimes _commitTimes;
     private readonly AppliedWaiters _waiters;
     private readonly Completions _completions;
     private readonly MemberState _state;
@@ -69,6 +70,7 @@ internal sealed class Applier : Worker
         _requests = stores.Requests;
         _history = start.History;
         _table = local.Queues.Proposals;
+        _commitTimes = local.Queues.CommitTimes;
         _waiters = local.Queues.Waiters;
         _completions = local.Queues.Completions;
         _state = local.State;
@@ -293,6 +295,8 @@ internal sealed class Applier : Worker
         }
 
         PendingProposal? proposal = id == 0 ? null : _table.RemoveMatching(id, entry.Data.Span);
+        long committed = _commitTimes.Take(entry.Index);
+        proposal?.Call?.Reached(WritePhase.Committed, committed);
         _newestProposal = Math.Max(_newestProposal, proposal?.Number ?? 0);
         if (proposal is not { Kind: ProposalKind.OpenEnded })
         {

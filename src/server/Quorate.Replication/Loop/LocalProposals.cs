@@ -72,14 +72,17 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
         }
     }
 
+    /// <inheritdoc cref="CommitTimes.Note"/>
+    public void NoteCommitted() => local.Queues.CommitTimes.Note(node.LogEntries.Committed);
+
     /// <summary>
-    /// Tells the calls whose entries are newly committed. The core hands an entry out only later if this member's disk or its
-    /// applier is behind.
+    /// Tells the calls whose entries are committed but not applied. The applier gives them the exact time later, but if it or
+    /// this member's disk is stalled, they may time out first.
     /// </summary>
-    public void NoteCommitted()
+    public void ReportUnapplied()
     {
         RaftLog log = node.LogEntries;
-        ulong first = Math.Max(_committed + 1, log.FirstIndex);
+        ulong first = Math.Max(Math.Max(_committed, log.Applied) + 1, log.FirstIndex);
         _committed = log.Committed;
         if (first > _committed || _table.Count == 0)
         {

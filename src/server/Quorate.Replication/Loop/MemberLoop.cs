@@ -191,6 +191,7 @@ internal sealed class MemberLoop : Worker
         _lastTick = _time.GetTimestamp();
         _node.Tick();
         _reads.Retry(now: false);
+        _proposals.ReportUnapplied();
         _calls.Expire();
         _proposals.Queue.Tick(_node.LogEntries.Applied, _node.LogEntries.LastIndex);
         MeasureBacklog();

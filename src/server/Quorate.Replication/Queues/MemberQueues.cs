@@ -13,6 +13,8 @@ internal sealed class MemberQueues
 
     public ProposalTable Proposals { get; } = new();
 
+    public CommitTimes CommitTimes { get; } = new();
+
     public AppliedWaiters Waiters { get; }
 
     public Completions Completions { get; }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Protocol;
@@ -15,7 +16,7 @@ public sealed class WritePhaseTests
     [InlineData(true, false, "log-writer")]
     [InlineData(false, true, "log-writer")]
     [InlineData(false, false, "applier")]
-    public void A_write_reports_each_phase_once_when_it_reaches_it(bool atLeader, bool hasCallback, string slowLoop)
+    public void A_write_reports_each_phase_when_it_reaches_it(bool atLeader, bool hasCallback, string slowLoop)
     {
         _cluster.Settle();
         VirtualMember machine = _cluster.Machines.First(each => each.Running.IsLeader == atLeader);
@@ -37,22 +38,27 @@ public sealed class WritePhaseTests
 
         _cluster.Machines.ForEach(each => each.MayRun = loop => each != machine || loop != slowLoop);
         _cluster.Settle();
+        long settled = Stopwatch.GetTimestamp();
+        _cluster.RunFor(2 * machine.Running.Options.HeartbeatInterval);
         Assert.Equal([WritePhase.Proposed, WritePhase.Committed], call.Phases);
 
         machine.MayRun = null;
         _cluster.Settle();
         Assert.Equal([WritePhase.Proposed, WritePhase.Committed, WritePhase.Applied], call.Phases);
+        Assert.InRange(call.Times[WritePhase.Committed], call.Times[WritePhase.Proposed], settled);
     }
 
     private sealed class Call : ICall, IProposalCallback
     {
-        public List<WritePhase> Phases { get; } = [];
+        public OrderedDictionary<WritePhase, long> Times { get; } = [];
+
+        public List<WritePhase> Phases => [.. Times.Keys];
 
         public Account Account { get; } = new Accounts().Create();
 
         public bool IsCancelled => false;
 
-        public void Reached(WritePhase phase, long timestamp) => Phases.Add(phase);
+        public void Reached(WritePhase phase, long timestamp) => Times[phase] = timestamp;
 
         public void Done(object? response, Exception? error) => Assert.Contains(WritePhase.Applied, Phases);
     }

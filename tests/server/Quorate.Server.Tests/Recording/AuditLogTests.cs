@@ -54,7 +54,7 @@ public sealed class AuditLogTests
     public void A_line_is_printable_ASCII_and_keeps_keys_and_names_exactly()
     {
         const string Odd = "a\n\e[2J\u202e\"é";
-        using var lines = new AuditLines("m");
+        var lines = new AuditLines("m");
         lines.Add(new FinishedCall(new Caller(Odd, null), "Txn",
             [new Access(default, ByteString.CopyFromUtf8(Odd), ByteString.CopyFrom(0xff))]));
         Assert.False(lines.Written[..^1].ContainsAnyExceptInRange((byte)' ', (byte)'~'));

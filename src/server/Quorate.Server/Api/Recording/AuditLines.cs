@@ -1,22 +1,27 @@
 using System.Buffers;
+using System.Globalization;
+using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
 namespace Quorate.Server.Api.Recording;
 
-/// <summary>Collects lines of the audit log. They are printable ASCII, whatever keys and names they have.</summary>
-internal sealed class AuditLines : IDisposable
+/// <summary>
+/// Collects lines of the audit log. They are printable ASCII, whatever keys and names they have. A JSON writer would check each
+/// fixed part anew, which is most of the cost; so only the escaping is left to the library.
+/// </summary>
+internal sealed class AuditLines(string member)
 {
-    private readonly ArrayBufferWriter<byte> _buffer = new();
-    private readonly Utf8JsonWriter _json;
-    private readonly JsonEncodedText _member;
+    /// <summary>In bytes.</summary>
+    private const int MaxFormatted = 40;
 
-    public AuditLines(string member)
-    {
-        _json = new Utf8JsonWriter(_buffer, new JsonWriterOptions { SkipValidation = true });
-        _member = JsonEncodedText.Encode(Subjects.Truncate(member));
-    }
+    private static readonly SearchValues<byte> s_plain =
+        SearchValues.Create([.. Enumerable.Range(' ', '~' - ' ' + 1).Except(['"', '\\']).Select(each => (byte)each)]);
+
+    private readonly ArrayBufferWriter<byte> _buffer = new();
+    private readonly byte[] _member = Encoding.UTF8.GetBytes(member);
+    private readonly byte[] _text = new byte[Encoding.UTF8.GetMaxByteCount(Subjects.MaxText)];
 
     public ReadOnlySpan<byte> Written => _buffer.WrittenSpan;
 
@@ -25,81 +30,65 @@ internal sealed class AuditLines : IDisposable
     public void Add(FinishedCall call)
     {
         Begin(call.Time);
-        _json.WriteString("user"u8, Subjects.Truncate(call.Caller.User));
-        _json.WriteString("address"u8, call.Caller.Address);
-        _json.WriteString("method"u8, call.Method);
-        _json.WriteStartArray("keys"u8);
-        foreach (ref readonly Access access in call.Keys.AsSpan())
+        Text(",\"user\":"u8, call.Caller.User);
+        Text(",\"address\":"u8, call.Caller.Address);
+        Text(",\"method\":"u8, call.Method);
+        Raw(",\"keys\":["u8);
+        for (int index = 0; index < call.Keys.Length; index++)
         {
-            Add(access);
+            Raw(index == 0 ? "{"u8 : ",{"u8);
+            Add(call.Keys[index]);
         }
 
-        _json.WriteEndArray();
-        Optional("omitted_keys"u8, call.OmittedKeys);
-        Optional("subject"u8, call.Subject);
-        Optional("revision"u8, call.Revision);
-        _json.WriteString("outcome"u8, Enum.GetName(call.Outcome));
-        Optional("error"u8, call.Error);
-        Optional("request_bytes"u8, call.RequestBytes);
-        Optional("duration_us"u8, (long)call.Duration.TotalMicroseconds);
-        End();
+        Raw("]"u8);
+        Optional(",\"omitted_keys\":"u8, call.OmittedKeys);
+        Optional(",\"subject\":"u8, call.Subject);
+        Optional(",\"revision\":"u8, call.Revision);
+        Text(",\"outcome\":"u8, Enum.GetName(call.Outcome) ?? "Unknown");
+        Optional(",\"error\":"u8, call.Error);
+        Optional(",\"request_bytes\":"u8, call.RequestBytes);
+        Optional(",\"duration_us\":"u8, (long)call.Duration.TotalMicroseconds);
+        Raw("}\n"u8);
     }
 
     /// <summary>Adds a line about the log itself.</summary>
     public void AddEvent(DateTime time, string name, long count = 0)
     {
         Begin(time);
-        _json.WriteString("event"u8, name);
-        Optional("count"u8, count);
-        End();
+        Text(",\"event\":"u8, name);
+        Optional(",\"count\":"u8, count);
+        Raw("}\n"u8);
     }
-
-    public void Dispose() => _json.Dispose();
 
     private void Add(in Access access)
     {
-        _json.WriteStartObject();
-        _json.WriteString("action"u8, access.Action switch
+        Raw(access.Action switch
         {
-            Action.Put => "put"u8,
-            Action.Delete => "delete"u8,
-            _ => "read"u8,
+            Action.Put => "\"action\":\"put\""u8,
+            Action.Delete => "\"action\":\"delete\""u8,
+            _ => "\"action\":\"read\""u8,
         });
-        Key("key"u8, "key_base64"u8, access.Key.Span);
-        Key("range_end"u8, "range_end_base64"u8, access.End.Span);
-        Optional("deleted"u8, access.Deleted);
-        if (access.IsTruncated)
-        {
-            _json.WriteBoolean("is_truncated"u8, true);
-        }
-
-        _json.WriteEndObject();
+        Key(",\"key\":"u8, ",\"key_base64\":"u8, access.Key.Span);
+        Key(",\"range_end\":"u8, ",\"range_end_base64\":"u8, access.End.Span);
+        Optional(",\"deleted\":"u8, access.Deleted);
+        Raw(access.IsTruncated ? ",\"is_truncated\":true}"u8 : "}"u8);
     }
 
     private void Begin(DateTime time)
     {
-        _json.Reset();
-        _json.WriteStartObject();
-        _json.WriteString("time"u8, time);
-        _json.WriteString("member"u8, _member);
-    }
-
-    private void End()
-    {
-        _json.WriteEndObject();
-        _json.Flush();
-        _buffer.Write("\n"u8);
+        Formatted("{\"time\":\""u8, time, "O");
+        Text("\",\"member\":"u8, _member);
     }
 
     private void Key(ReadOnlySpan<byte> textName, ReadOnlySpan<byte> binaryName, ReadOnlySpan<byte> key)
     {
         if (!Utf8.IsValid(key))
         {
-            _json.WriteBase64String(binaryName, key);
+            Text(binaryName, Encoding.ASCII.GetBytes(Convert.ToBase64String(key)));
         }
         else if (!key.IsEmpty)
         {
-            _json.WriteString(textName, key);
+            Text(textName, key);
         }
     }
 
@@ -107,7 +96,7 @@ internal sealed class AuditLines : IDisposable
     {
         if (value != 0)
         {
-            _json.WriteNumber(name, value);
+            Formatted(name, value, default);
         }
     }
 
@@ -115,7 +104,38 @@ internal sealed class AuditLines : IDisposable
     {
         if (value.Length > 0)
         {
-            _json.WriteString(name, value);
+            Text(name, value);
         }
+    }
+
+    private void Formatted<T>(ReadOnlySpan<byte> name, T value, ReadOnlySpan<char> format)
+        where T : IUtf8SpanFormattable
+    {
+        Raw(name);
+        value.TryFormat(_buffer.GetSpan(MaxFormatted), out int written, format, CultureInfo.InvariantCulture);
+        _buffer.Advance(written);
+    }
+
+    private void Text(ReadOnlySpan<byte> name, string value)
+    {
+        Utf8.FromUtf16(value, _text, out _, out int written);
+        Text(name, _text.AsSpan(0, written));
+    }
+
+    private void Text(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
+    {
+        value = value.ContainsAnyExcept(s_plain) ? JsonEncodedText.Encode(value).EncodedUtf8Bytes : value;
+        int length = name.Length + value.Length + 2;
+        Span<byte> target = _buffer.GetSpan(length);
+        name.CopyTo(target);
+        value.CopyTo(target[(name.Length + 1)..]);
+        target[name.Length] = target[length - 1] = (byte)'"';
+        _buffer.Advance(length);
+    }
+
+    private void Raw(ReadOnlySpan<byte> json)
+    {
+        json.CopyTo(_buffer.GetSpan(json.Length));
+        _buffer.Advance(json.Length);
     }
 }

@@ -119,7 +119,6 @@ internal sealed class AuditLog : IAsyncDisposable
         }
 
         _output.Dispose();
-        _lines.Dispose();
         _closed.SetResult();
     }
 

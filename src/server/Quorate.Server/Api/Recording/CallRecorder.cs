@@ -77,7 +77,10 @@ internal sealed class CallRecorder
     {
         foreach (ref Access access in call.Keys.AsSpan())
         {
-            access = access.Truncate();
+            if (access.IsTruncated)
+            {
+                access = access.Truncate();
+            }
         }
 
         int weight = call.Weigh();

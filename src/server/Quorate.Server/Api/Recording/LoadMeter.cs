@@ -130,8 +130,20 @@ internal sealed class LoadMeter(TimeProvider time)
         private readonly LoadTree _prefixes = new(LoadPaths.ParentOfFolder);
         private readonly byte[] _space = new byte[LoadPaths.MaxCallerPath];
 
-        public void AddCaller(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load) =>
-            _callers.Add(LoadPaths.OfCaller(_space, caller, method, scope), load);
+        /// <summary>What the space begins with. The calls of a connection mostly finish one after another.</summary>
+        private (Caller? Caller, string? Method, int Length) _head;
+
+        public void AddCaller(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load)
+        {
+            if (caller != _head.Caller || method != _head.Method)
+            {
+                _head = (caller, method, LoadPaths.BeginCaller(_space, caller, method));
+            }
+
+            ReadOnlySpan<byte> folder = LoadPaths.FolderOf(scope, levels: 2);
+            folder.CopyTo(_space.AsSpan(_head.Length));
+            _callers.Add(_space.AsSpan(0, _head.Length + folder.Length), load);
+        }
 
         public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadPaths.FolderOf(scope), load);
 

@@ -34,7 +34,8 @@ internal static class LoadPaths
     public static ReadOnlySpan<byte> ParentOfFolder(ReadOnlySpan<byte> folder) =>
         folder[..(folder[..^1].LastIndexOf((byte)'/') + 1)];
 
-    public static ReadOnlySpan<byte> OfCaller(Span<byte> space, Caller caller, string method, ReadOnlySpan<byte> key)
+    /// <summary>Writes a caller path without its folder, and returns the length.</summary>
+    public static int BeginCaller(Span<byte> space, Caller caller, string method)
     {
         int length = 0;
         foreach (string text in (ReadOnlySpan<string>)[caller.User, caller.Host, method])
@@ -44,9 +45,7 @@ internal static class LoadPaths
             length += written + 1;
         }
 
-        ReadOnlySpan<byte> folder = FolderOf(key, levels: 2);
-        folder.CopyTo(space[length..]);
-        return space[..(length + folder.Length)];
+        return length;
     }
 
     public static ReadOnlySpan<byte> ParentOfCaller(ReadOnlySpan<byte> path)

@@ -14,9 +14,11 @@ internal static class Subjects
     /// <summary>In characters.</summary>
     public const int MaxText = 256;
 
-    public static string Of(object? request, object? result, AuthStore auth) => Truncate(request switch
+    public static string Of(object? request, object? result, AuthStore auth) =>
+        request is PutRequest or TxnRequest ? "" : Truncate(Describe(request, result, auth));
+
+    private static string Describe(object? request, object? result, AuthStore auth) => request switch
     {
-        PutRequest or TxnRequest => "",
         LeaseGrantRequest grant => $"lease {(result as LeaseGrantResponse)?.ID ?? grant.ID:x16}, TTL {grant.TTL}s",
         LeaseRevokeRequest revoke => $"lease {revoke.ID:x16}",
         CompactionRequest compaction => $"revision {compaction.Revision}",
@@ -43,7 +45,7 @@ internal static class Subjects
         LimitRequest limits => string.Join(", ", limits.Limits.Take(8).Select(limit =>
             $"{limit.Kind} of {limit.Subject.ToStringUtf8()}{(limit.HasMax ? $" = {limit.Max}" : "")}")),
         _ => "",
-    });
+    };
 
     /// <summary>Bounds a text that a client has chosen, and makes it valid Unicode.</summary>
     public static string Truncate(string text)

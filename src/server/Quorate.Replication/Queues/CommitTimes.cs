@@ -1,0 +1,33 @@
+using System.Collections.Concurrent;
+using System.Diagnostics;
+
+namespace Quorate.Replication.Queues;
+
+/// <summary>Passes the times at which the commit index has risen from the member loop to the applier.</summary>
+internal sealed class CommitTimes
+{
+    private readonly ConcurrentQueue<(ulong Index, long Timestamp)> _rises = new();
+    private (ulong Index, long Timestamp) _taken;
+    private ulong _noted;
+
+    /// <summary>The member loop calls it before it hands the entries to the applier.</summary>
+    public void Note(ulong committed)
+    {
+        if (committed > _noted)
+        {
+            _noted = committed;
+            _rises.Enqueue((committed, Stopwatch.GetTimestamp()));
+        }
+    }
+
+    /// <summary>Returns when an entry was committed, and forgets earlier entries. Only the applier may call it.</summary>
+    public long Take(ulong index)
+    {
+        while (_taken.Index < index && _rises.TryDequeue(out (ulong, long) next))
+        {
+            _taken = next;
+        }
+
+        return _taken.Timestamp;
+    }
+}
