@@ -32,7 +32,7 @@ internal static class CtlProgram
             ("downgrade", "Prepares or cancels a downgrade of the cluster to an older version"),
             ("du", "Shows what fills the database: the largest prefixes and keys"),
             ("endpoint", "Checks the health, status or data hash of each endpoint"),
-            ("member", "Lists, checks, adds, updates, promotes, replaces and removes members"),
+            ("member", "Shows the status of members, and lists, adds, updates, promotes, replaces and removes them"),
             ("move-leader", "Transfers the leadership to another member"),
             ("snapshot", "Saves a snapshot of a member's database, and inspects and restores snapshot files"),
             ("top", "Shows who loads the cluster: calls, bytes, time and watchers by caller, prefix or member")),

@@ -57,6 +57,10 @@ internal sealed unsafe partial class AppendedFile : IDisposable
         }
     }
 
+    /// <summary>Uses a file descriptor of Unix, and leaves it open.</summary>
+    public AppendedFile(int descriptor) =>
+        (_file, _path) = (new SafeFileHandle(descriptor, ownsHandle: false), $"/dev/fd/{descriptor}");
+
     /// <summary>The current size of the file in bytes; 0 for a pipe or a device.</summary>
     public long Length
     {

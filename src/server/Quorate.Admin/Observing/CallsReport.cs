@@ -52,6 +52,13 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
             yield return "Older calls match as well; raise --limit, or select with --kind, to see them.";
         }
 
+        if (request is { Key.IsEmpty: false, RangeEnd.IsEmpty: true }
+            && Records.Any(each => each.Call.Keys.Any(access => access is { Deleted: > 0, RangeEnd.IsEmpty: false })))
+        {
+            yield return "A deleted range is listed if it covers the key, even if the key did not exist then. `etcdutl changes` "
+                + "shows the revision at which it was deleted.";
+        }
+
         foreach (string note in Cells.NotesOnMissing(members))
         {
             yield return note;

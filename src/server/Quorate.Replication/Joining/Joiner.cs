@@ -15,7 +15,7 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoinNetwork network)
 {
-    private const string IsStarting = "has data, or is starting with a cluster";
+    private const string IsStarting = "is starting, or already has data";
 
     private readonly MemberOptions _options = options with { UsesJoin = true, InitialCluster = [], JoinsExisting = false };
     private readonly MemberLog _log = new(options.Log);

@@ -21,8 +21,13 @@ internal static class AuditSettings
             return null;
         }
 
-        var file = new AuditFile(path, LogRotation.Parse(flags.AuditLogRotation.Value), TimeProvider.System);
-        var audit = new AuditLog(file, options.Name, log, TimeProvider.System);
+        IAuditOutput output = path switch
+        {
+            "stdout" or "/dev/stdout" => new AuditStream(isError: false),
+            "stderr" or "/dev/stderr" => new AuditStream(isError: true),
+            _ => new AuditFile(path, LogRotation.Parse(flags.AuditLogRotation.Value), TimeProvider.System),
+        };
+        var audit = new AuditLog(output, options.Name, log, TimeProvider.System);
         Exception? error = await audit.FindErrorAsync().ConfigureAwait(false);
         if (error is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException
             or IOException { HResult: NotADirectory or ReadOnlyFileSystem })

@@ -51,6 +51,19 @@ public sealed class AuditLogTests
     }
 
     [Fact]
+    [NotOnWindows]
+    public void A_link_whose_target_was_deleted_gets_a_new_one()
+    {
+        string target = Path.GetTempFileName(), link = File.CreateSymbolicLink(target + ".link", target).FullName;
+        using var file = new AuditFile(link, LogRotation.Parse("{}"), _time);
+        file.Write("a\n"u8);
+        File.Delete(target);
+        file.Write("b\n"u8);
+        Assert.Equal("b\n", File.ReadAllText(target));
+        Array.ForEach([target, link], File.Delete);
+    }
+
+    [Fact]
     public void A_line_is_printable_ASCII_and_keeps_keys_and_names_exactly()
     {
         const string Odd = "a\n\e[2J\u202e\"é";

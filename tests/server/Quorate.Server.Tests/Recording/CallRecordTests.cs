@@ -1,10 +1,12 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Recording;
+using Quorate.Server.Logging;
 using Quorate.Server.Tests.Api;
 using static Quorate.Server.Tests.Api.Calls;
 using CallsClient = Quorate.Protocol.Observing.Calls.CallsClient;
@@ -87,6 +89,7 @@ public sealed class CallRecordTests : IAsyncLifetime
         Assert.Equal(("app", "Range", "PermissionDenied"), (own.User, own.Method, own.Outcome));
         Assert.Empty(Client.CallList(new CallListRequest { User = "root" }, app).Records);
         WaitUntil(() => Client.CallLoad(new CallLoadRequest(), app) is { Callers: [{ User: "app" }], Prefixes: [] });
+        WaitUntil(() => Client.CallLoad(new CallLoadRequest(), app).Callers[0].Methods.Any(use => use.Method == "Authenticate"));
         Assert.Throws<RpcException>(() => Client.CallList(new CallListRequest()));
         Assert.Throws<RpcException>(() => Client.CallLoad(new CallLoadRequest()));
 
@@ -137,8 +140,33 @@ public sealed class CallRecordTests : IAsyncLifetime
     [InlineData(StatusCode.Cancelled, false, false)]
     [InlineData(StatusCode.PermissionDenied, true, false)]
     public void A_deletion_that_may_have_outlived_its_call_counts_as_one(StatusCode code, bool isProposed, bool counts) =>
-        Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed, CallClassifier.KindsOf(CallKinds.Write,
+        Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed, new CallClassifier("").KindsOf(CallKinds.Write,
             Accesses.Of(new DeleteRangeRequest { Key = Bytes("k") }, null), new Status(code, ""), isApplied: false, isProposed));
+
+    [Fact]
+    public async Task A_huge_lease_is_audited_whole_and_displaces_no_other_deletion()
+    {
+        string path = Path.GetTempFileName();
+        TimeProvider time = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
+        var audit = new AuditLog(new AuditFile(path, LogRotation.Parse("{}"), time), "m",
+            new EtcdLog(LogLevel.Warn, Array.Empty<string>(), isConsole: false, time), time);
+        var recorder = new CallRecorder(_server.Member, audit);
+        foreach (int count in (int[])[1, 100_000])
+        {
+            var revoked = new LeaseRevokeResponse
+            {
+                DeletedKeys = [.. Enumerable.Range(0, count).Select(number => Bytes($"/{count}/{number}").ToByteArray())],
+            };
+            Access[] keys = Accesses.Of(new LeaseRevokeRequest(), revoked);
+            recorder.Keep(new FinishedCall(Caller.None, "LeaseRevoke", keys) { Kinds = CallKinds.Delete }, revoked);
+        }
+
+        await audit.DisposeAsync();
+        Assert.Equal(100_001, File.ReadAllText(path).AsSpan().Count("\"deleted\":1}"));
+        Assert.All((string[])["/1/0", "/100000/99999"],
+            key => Assert.Single(recorder.Recent.List(new CallListRequest { Key = Bytes(key) }, null, 1).Records));
+        File.Delete(path);
+    }
 
     private static void WaitUntil(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, TimeSpan.FromSeconds(30)));
 

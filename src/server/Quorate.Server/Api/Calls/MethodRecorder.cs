@@ -65,7 +65,7 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     public void Ended(ClientCall call, Status status, Activity? span)
     {
         FinishedCall record = RecordOf(call, status);
-        context.Calls.Keep(record);
+        context.Calls.Keep(record, call.Result);
         if (!_isLasting)
         {
             context.Calls.Load.Add(record, _waitsForOthers ? TimeSpan.Zero : record.Duration);
@@ -98,9 +98,12 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     {
         long now = Stopwatch.GetTimestamp();
         TimeSpan duration = Stopwatch.GetElapsedTime(call.Start, now);
-        Access[] keys = Accesses.Of(call.Proposal ?? call.Request, call.Result);
+        Access[] keys =
+            call is { Result: null, Proposal: not null, Request: LeaseRevokeRequest revoke } && CallClassifier.IsUncertain(status)
+                ? context.Calls.KeysOfLease(call.Caller, revoke.ID)
+                : Accesses.Of(call.Proposal ?? call.Request, call.Result);
         CallKinds intent = _classifier.IntentOf(call.Request, keys);
-        CallKinds kinds = CallClassifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
+        CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
 
         // Other errors may quote the request.

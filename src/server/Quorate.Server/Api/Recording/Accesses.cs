@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
@@ -10,6 +11,9 @@ namespace Quorate.Server.Api.Recording;
 /// <summary>Finds the keys that a call has read and written.</summary>
 internal static class Accesses
 {
+    /// <summary>The most keys that a record lists. Kubernetes attaches up to 1,000 events to one lease.</summary>
+    public const int MaxListed = 1024;
+
     /// <param name="request">A client's request, or what was proposed for it.</param>
     /// <param name="result">A message or a <see cref="LazyResponse"/>. If it is null, all that was requested is listed.</param>
     public static Access[] Of(object? request, object? result)
@@ -23,11 +27,7 @@ internal static class Accesses
             TxnRequest txn => Of(txn, response as TxnResponse, lazy),
             DeleteRangeRequest delete => [Of(delete, response as DeleteRangeResponse)],
             InternalRaftRequest entry => Of(entry.Put ?? entry.Txn ?? entry.DeleteRange ?? (object?)entry.LeaseRevoke, result),
-            LeaseRevokeRequest when response is LeaseRevokeResponse revoked =>
-            [
-                .. revoked.DeletedKeys.Select(key =>
-                    One(Action.Delete, UnsafeByteOperations.UnsafeWrap(key)) with { Deleted = 1 }),
-            ],
+            LeaseRevokeRequest when response is LeaseRevokeResponse revoked => OfLease(revoked.DeletedKeys, isDeleted: true),
             WatchCreateRequest watch => [new Access(Action.Read, watch.Key, watch.RangeEnd)],
             LockRequest take => [One(Action.Put, take.Name)],
             UnlockRequest release => [One(Action.Delete, release.Key)],
@@ -35,6 +35,25 @@ internal static class Accesses
             LeaderRequest leader => [One(Action.Read, leader.Name)],
             _ => [],
         };
+    }
+
+    /// <summary>Lists the keys of a lease or, if they are too many, one range that contains them.</summary>
+    public static Access[] OfLease(IReadOnlyList<byte[]> keys, bool isDeleted)
+    {
+        int each = isDeleted ? 1 : 0;
+        if (keys.Count <= MaxListed)
+        {
+            return [.. keys.Select(key => One(Action.Delete, UnsafeByteOperations.UnsafeWrap(key)) with { Deleted = each })];
+        }
+
+        (byte[] first, byte[] last) = (keys.Min(ByteOrder.Instance)!, keys.Max(ByteOrder.Instance)!);
+        return
+        [
+            new Access(Action.Delete, ByteString.CopyFrom(first), ByteString.CopyFrom([.. last, 0]))
+            {
+                Deleted = each * keys.Count,
+            },
+        ];
     }
 
     private static Access One(Action action, ByteString key) => new(action, key, ByteString.Empty);

@@ -3,45 +3,43 @@ using Quorate.Diagnostics.Logging;
 namespace Quorate.Server.Api.Recording;
 
 /// <summary>
-/// The target of --audit-log. An ordinary file is rotated, and is opened anew for each write, so that other programs can rename
-/// or delete it. A pipe, a device or a symbolic link stays open, and is never renamed.
+/// A path as the target of --audit-log. A file is opened anew for each write, so that other programs can rename or delete it. It
+/// is rotated unless the path is a symbolic link. A pipe or a device stays open until it fails.
 /// </summary>
 internal sealed class AuditFile(string path, LogRotation rotation, TimeProvider time) : IAuditOutput
 {
     private const UnixFileMode Mode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
 
-    private readonly Stream? _standardOutput = path is "stdout" or "/dev/stdout" ? Console.OpenStandardOutput() : null;
-    private AppendedFile? _special;
-    private bool _isOrdinary;
+    private AppendedFile? _open;
 
     public void Write(ReadOnlySpan<byte> lines)
     {
-        if (_standardOutput is not null)
+        if (_open is null && new FileInfo(path) is { Exists: true, Length: > 0, LinkTarget: null })
         {
-            _standardOutput.Write(lines);
+            using var file = new RotatingFileOutput(path, rotation, time, Mode);
+            file.Append(lines);
             return;
         }
 
-        if (!_isOrdinary)
+        bool staysOpen = false;
+        try
         {
-            _special ??= new AppendedFile(path, Mode);
-            _special.WriteWhole(lines);
-            _isOrdinary = _special.Length > 0 && new FileInfo(path).LinkTarget is null;
-            if (_isOrdinary)
+            _open ??= new AppendedFile(path, Mode);
+            _open.WriteWhole(lines);
+            staysOpen = _open.Length == 0;
+        }
+        finally
+        {
+            if (!staysOpen)
             {
-                _special.Dispose();
+                Dispose();
             }
-
-            return;
         }
-
-        using var file = new RotatingFileOutput(path, rotation, time, Mode);
-        file.Append(lines);
     }
 
     public void Dispose()
     {
-        _special?.Dispose();
-        _standardOutput?.Dispose();
+        _open?.Dispose();
+        _open = null;
     }
 }

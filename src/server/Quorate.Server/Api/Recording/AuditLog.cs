@@ -27,7 +27,7 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly AuditLines _lines;
     private readonly EtcdLog _log;
     private readonly TimeProvider _time;
-    private List<FinishedCall> _queue = [];
+    private List<Entry> _queue = [];
     private long _weight;
     private long _dropped;
     private long _lost;
@@ -53,14 +53,15 @@ internal sealed class AuditLog : IAsyncDisposable
         return _opened.Task.IsCompleted ? await _opened.Task.ConfigureAwait(false) : null;
     }
 
-    public void Add(FinishedCall call, int weight)
+    /// <param name="leaseKeys">Deleted keys to list in place of those of the record, in as many lines as they need.</param>
+    public void Add(FinishedCall call, int weight, IReadOnlyList<byte[]>? leaseKeys = null)
     {
         lock (_lock)
         {
             // The weight stays above the maximum until the queue is taken, so all dropped records follow all queued ones.
             if ((_weight += weight) <= MaxWeight)
             {
-                _queue.Add(call);
+                _queue.Add(new Entry(call, leaseKeys));
                 _hasWork.Set();
                 return;
             }
@@ -87,10 +88,29 @@ internal sealed class AuditLog : IAsyncDisposable
         await _closed.Task.WaitAsync(s_patience, _time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
+    private static IEnumerable<FinishedCall> RecordsOf(List<Entry> batch)
+    {
+        foreach ((FinishedCall call, IReadOnlyList<byte[]>? leaseKeys) in batch)
+        {
+            if (leaseKeys is null)
+            {
+                yield return call;
+                continue;
+            }
+
+            foreach (byte[][] keys in leaseKeys.Chunk(Accesses.MaxListed))
+            {
+                Access[] accesses = Array.ConvertAll(Accesses.OfLease(keys, isDeleted: true), each => each.Truncate());
+                yield return call with { Keys = accesses, OmittedKeys = leaseKeys.Count - keys.Length };
+            }
+        }
+    }
+
     private void Run()
     {
-        _opened.SetResult(Write([], 0, out _));
-        List<FinishedCall> batch = [];
+        AddDueEvents();
+        _opened.SetResult(Flush(records: 0));
+        List<Entry> batch = [];
         for (bool isLast = false; !isLast;)
         {
             Thread.Sleep(s_pause);
@@ -103,59 +123,74 @@ internal sealed class AuditLog : IAsyncDisposable
                 _hasWork.Reset();
             }
 
-            for (int next = 0, count; next < batch.Count; next += count)
-            {
-                if (Write(batch, next, out count) is { } error)
-                {
-                    CountLoss(count, error);
-                }
-            }
-
+            Write(batch);
             batch.Clear();
-            if ((_unreportedLosses += dropped) > 0 || isLast)
-            {
-                Write(batch, 0, out _, isLast);
-            }
+            _unreportedLosses += dropped;
+            AddDueEvents();
+            AddEventIf(isLast, "stopped");
+            Flush(records: 0);
         }
 
         _output.Dispose();
         _closed.SetResult();
     }
 
-    private void CountLoss(int count, Exception error)
+    private void Write(List<Entry> batch)
     {
-        if (_unreportedLosses == 0)
+        int records = 0;
+        foreach (FinishedCall call in RecordsOf(batch))
         {
-            _log.Warn("losing audit records", ("error", error.Message));
+            if (records++ == 0)
+            {
+                AddDueEvents();
+            }
+
+            _lines.Add(call);
+            if (_lines.Written.Length >= WriteSize)
+            {
+                Flush(records);
+                records = 0;
+            }
         }
 
-        _unreportedLosses += count;
-        Interlocked.Add(ref _lost, count);
+        Flush(records);
     }
 
-    /// <summary>Writes the events that are due, and as many records as suit one write. Returns the error, if any.</summary>
-    private Exception? Write(List<FinishedCall> batch, int first, out int count, bool isLast = false)
+    /// <summary>Writes the collected lines, which begin with the due events. Returns the error, if any.</summary>
+    private Exception? Flush(int records)
     {
-        _lines.Clear();
-        AddEventIf(!_isStartReported, "started");
-        AddEventIf(_unreportedLosses > 0, "lost", _unreportedLosses);
-        for (count = 0; first + count < batch.Count && _lines.Written.Length < WriteSize; count++)
-        {
-            _lines.Add(batch[first + count]);
-        }
-
-        AddEventIf(isLast, "stopped");
         try
         {
-            _output.Write(_lines.Written);
-            (_isStartReported, _unreportedLosses) = (true, 0);
+            if (!_lines.Written.IsEmpty)
+            {
+                _output.Write(_lines.Written);
+                (_isStartReported, _unreportedLosses) = (true, 0);
+            }
+
             return null;
         }
         catch (Exception error)
         {
             // Whatever is wrong with the output, it must not end the process.
+            if (records > 0 && _unreportedLosses == 0)
+            {
+                _log.Warn("losing audit records", ("error", error.Message));
+            }
+
+            _unreportedLosses += records;
+            Interlocked.Add(ref _lost, records);
             return error;
         }
+        finally
+        {
+            _lines.Clear();
+        }
+    }
+
+    private void AddDueEvents()
+    {
+        AddEventIf(!_isStartReported, "started");
+        AddEventIf(_unreportedLosses > 0, "lost", _unreportedLosses);
     }
 
     private void AddEventIf(bool isDue, string name, long count = 0)
@@ -165,4 +200,6 @@ internal sealed class AuditLog : IAsyncDisposable
             _lines.AddEvent(_time.GetUtcNow().UtcDateTime, name, count);
         }
     }
+
+    private readonly record struct Entry(FinishedCall Call, IReadOnlyList<byte[]>? LeaseKeys);
 }

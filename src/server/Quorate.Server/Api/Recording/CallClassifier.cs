@@ -7,6 +7,8 @@ namespace Quorate.Server.Api.Recording;
 /// <summary>Decides which calls of one method are worth a record.</summary>
 internal sealed class CallClassifier(string method)
 {
+    private readonly bool _isLogin = method == "Authenticate";
+
     private readonly CallKinds _intent = method switch
     {
         "Put" or "DeleteRange" or "LeaseGrant" or "LeaseRevoke" or "Lock" or "Unlock" or "Campaign" or "Proclaim" or "Resign" =>
@@ -18,11 +20,15 @@ internal sealed class CallClassifier(string method)
         _ => CallKinds.None,
     };
 
+    /// <summary>Whether a change can take effect although its call has ended in this way.</summary>
+    public static bool IsUncertain(Status status) =>
+        status.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unavailable;
+
     /// <summary>Returns the kinds of a call, except for whether it was slow.</summary>
     /// <param name="intent">What <see cref="IntentOf"/> has returned.</param>
     /// <param name="isApplied">Whether its change is known to have taken effect.</param>
     /// <param name="isProposed">Whether its change may have entered the log.</param>
-    public static CallKinds KindsOf(CallKinds intent, Access[] keys, Status status, bool isApplied, bool isProposed)
+    public CallKinds KindsOf(CallKinds intent, Access[] keys, Status status, bool isApplied, bool isProposed)
     {
         if (intent == CallKinds.None)
         {
@@ -35,9 +41,7 @@ internal sealed class CallClassifier(string method)
             return failure | (Array.Exists(keys, static each => each.Deleted > 0) ? CallKinds.Delete : intent);
         }
 
-        // A change can take effect after its caller has stopped waiting for it.
-        if ((isProposed || intent == CallKinds.Admin)
-            && status.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unavailable)
+        if ((isProposed || intent == CallKinds.Admin) && IsUncertain(status))
         {
             return failure | (Array.Exists(keys, static each => each.Action == Action.Delete) ? CallKinds.Delete : intent);
         }
@@ -54,8 +58,9 @@ internal sealed class CallClassifier(string method)
         _ => _intent,
     };
 
-    private static bool IsRefusal(Status status) =>
+    private bool IsRefusal(Status status) =>
         status.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.ResourceExhausted
         || EtcdErrors.KindOf(status.Detail) is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied
-            or EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision or EtcdErrorKind.AuthenticationFailed;
+            or EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision
+        || (_isLogin && status.StatusCode is StatusCode.InvalidArgument or StatusCode.Unknown);
 }

@@ -1,3 +1,4 @@
+using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
@@ -9,9 +10,6 @@ namespace Quorate.Server.Api.Recording;
 /// </summary>
 internal sealed class CallRecorder
 {
-    /// <summary>A call that has changed more keys gets several records.</summary>
-    private const int KeysPerRecord = 256;
-
     /// <summary>The number of keys that are kept of a call that has changed none.</summary>
     private const int UnchangedKeys = 16;
 
@@ -31,7 +29,8 @@ internal sealed class CallRecorder
     public RecentCalls Recent { get; }
 
     /// <summary>Keeps a record if it is of any kind, and writes it to the audit log unless it was only slow.</summary>
-    public void Keep(FinishedCall call)
+    /// <param name="result">The result of the call, if it has one.</param>
+    public void Keep(FinishedCall call, object? result = null)
     {
         if (call.Kinds == CallKinds.None)
         {
@@ -41,7 +40,7 @@ internal sealed class CallRecorder
         call.Time = _member.Options.Time.GetUtcNow().UtcDateTime;
         if (call.Keys.Length <= UnchangedKeys)
         {
-            Store(call);
+            Store(call, (result as LeaseRevokeResponse)?.DeletedKeys);
         }
         else if ((call.Kinds & (CallKinds.Write | CallKinds.Delete)) == 0)
         {
@@ -49,7 +48,7 @@ internal sealed class CallRecorder
         }
         else
         {
-            foreach (Access[] keys in call.Keys.Chunk(KeysPerRecord))
+            foreach (Access[] keys in call.Keys.Chunk(Accesses.MaxListed))
             {
                 Store(call with { Keys = keys, OmittedKeys = call.Keys.Length - keys.Length });
             }
@@ -65,15 +64,32 @@ internal sealed class CallRecorder
             Error = Subjects.Truncate(error.Message),
         });
 
+    /// <summary>
+    /// Returns the keys that a revocation will delete if it takes effect after its call has failed; none if the caller may not.
+    /// </summary>
+    public Access[] KeysOfLease(Caller caller, long lease)
+    {
+        IReadOnlyList<byte[]> keys = _member.Leases.Find(lease)?.Keys ?? [];
+        try
+        {
+            _member.Auth.CheckKeys(new AuthInfo(caller.User, ulong.MaxValue), keys, writes: true);
+            return Accesses.OfLease(keys, isDeleted: false);
+        }
+        catch (Exception refusal) when (refusal is EtcdException or AuthException)
+        {
+            return [];
+        }
+    }
+
     private void KeepExpiry(LeaseRevokeRequest request, LeaseRevokeResponse response) =>
         Keep(new FinishedCall(Caller.None, "LeaseExpire", Accesses.Of(request, response))
         {
             Kinds = response.DeletedKeys.Count > 0 ? CallKinds.Delete : CallKinds.Write,
             Subject = Subjects.Of(request, response, _member.Auth),
             Revision = response.Header.Revision,
-        });
+        }, response);
 
-    private void Store(FinishedCall call)
+    private void Store(FinishedCall call, IReadOnlyList<byte[]>? leaseKeys = null)
     {
         foreach (ref Access access in call.Keys.AsSpan())
         {
@@ -85,7 +101,13 @@ internal sealed class CallRecorder
 
         int weight = call.Weigh();
         Recent.Add(call, weight);
-        if (call.Kinds != CallKinds.Slow)
+        if (leaseKeys?.Count > Accesses.MaxListed)
+        {
+            // The keys are in memory already. Only a few such lists may wait, but none is too long.
+            long bytes = leaseKeys.Sum(key => 32L + key.Length);
+            _audit?.Add(call, (int)Math.Min(bytes, AuditLog.MaxWeight / 4), leaseKeys);
+        }
+        else if (call.Kinds != CallKinds.Slow)
         {
             _audit?.Add(call, weight);
         }

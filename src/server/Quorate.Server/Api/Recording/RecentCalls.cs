@@ -1,4 +1,5 @@
 using Quorate.Protocol.Observing;
+using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Server.Api.Recording;
@@ -65,7 +66,8 @@ internal sealed class RecentCalls(TimeProvider time)
         response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member)));
         return response;
 
-        bool IsWanted(Access access) => wanted.Key.IsEmpty || wanted.Overlaps(access);
+        bool IsWanted(Access access) => wanted.Key.IsEmpty
+            || (wanted.Overlaps(access) && (request.Kinds is not [Kind.Delete] || access.Action == Action.Delete));
 
         bool Matches(FinishedCall call) => (reader is null || call.Caller.User == reader)
             && (request.User.Length == 0 || call.Caller.User == request.User)

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
+using Quorate.Http.Callers;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Services;
@@ -35,6 +36,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             verified = await PasswordWork.RunAsync(
                 () => services.Member.Auth.CheckPassword(request.Name, request.Password, before),
                 context.CancellationToken).ConfigureAwait(false);
+            (context as ClientCall)?.Caller = ServiceContext.OriginOf(context).As(request.Name);
             var logged = new InternalAuthenticateRequest
             {
                 Name = request.Name,
