@@ -140,8 +140,9 @@ public sealed class CallRecordTests : IAsyncLifetime
     [InlineData(StatusCode.Cancelled, false, false)]
     [InlineData(StatusCode.PermissionDenied, true, false)]
     public void A_deletion_that_may_have_outlived_its_call_counts_as_one(StatusCode code, bool isProposed, bool counts) =>
-        Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed, new CallClassifier("").KindsOf(CallKinds.Write,
-            Accesses.Of(new DeleteRangeRequest { Key = Bytes("k") }, null), new Status(code, ""), isApplied: false, isProposed));
+        Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed,
+            new CallClassifier("").KindsOf(CallKinds.Write, Accesses.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
+                new Status(code, ""), isApplied: false, isProposed));
 
     [Fact]
     public async Task A_huge_lease_is_audited_whole_and_displaces_no_other_deletion()
