@@ -126,9 +126,8 @@ export async function login(name, password) {
   await page.getByLabel('User').waitFor();
   await page.keyboard.press('Escape');
   await page.getByText('The page shows what was known last').waitFor();
-  for (let times = 0; times < 2; times++) {
-    await page.waitForResponse('**/quorate/console/members');
-  }
+  const retry = page.getByText('Click on it to retry');
+  await Promise.all([page.waitForResponse('**/quorate/console/members'), retry.click()]);
 
   assert.equal(await page.getByRole('dialog').count(), 0);
   await button(page, 'Log in').click();
