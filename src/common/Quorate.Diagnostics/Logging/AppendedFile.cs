@@ -17,6 +17,8 @@ internal sealed unsafe partial class AppendedFile : IDisposable
     private const int NotAllowed = 13;
     private const int IsDirectory = 21;
 
+    private static readonly int s_wouldBlock = OperatingSystem.IsLinux() ? 11 : 35;
+
     private readonly SafeFileHandle _file;
     private readonly string _path;
     private bool _isPipe;
@@ -110,7 +112,12 @@ internal sealed unsafe partial class AppendedFile : IDisposable
                 written = WriteTo(_file, start, data.Length);
             }
 
-            if (written < 0 && Marshal.GetLastPInvokeError() != Interrupted)
+            if (written < 0 && Marshal.GetLastPInvokeError() == s_wouldBlock)
+            {
+                // An inherited pipe can be non-blocking.
+                Thread.Sleep(1);
+            }
+            else if (written < 0 && Marshal.GetLastPInvokeError() != Interrupted)
             {
                 throw new IOException($"write {_path}: {Marshal.GetPInvokeErrorMessage(Marshal.GetLastPInvokeError())}");
             }

@@ -107,9 +107,9 @@ public sealed class EtcdLog : IDisposable
         switch (output)
         {
             case "default" or "stderr":
-                return new StreamOutput(Console.OpenStandardError());
+                return new StreamOutput(Console.OpenStandardError(), StandardLocks.Error);
             case "stdout":
-                return new StreamOutput(Console.OpenStandardOutput());
+                return new StreamOutput(Console.OpenStandardOutput(), StandardLocks.Output);
             case Journal:
                 return new JournalOutput();
         }

@@ -9,6 +9,7 @@ import { toHexId } from './bytes.js';
 
 const STATUS = '/v3/maintenance/status';
 const TIMEOUT = 2000;
+const LOOPBACK = /^https?:\/\/(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])(:|$)/i;
 
 /** How often a URL must lead to the member before a change. It may belong to a load balancer. */
 const PROOFS = 16;
@@ -135,7 +136,11 @@ async function pollStatus({ decimal, clientUrls }, all) {
 function usable(urls, member, all) {
   const shared = all.flatMap((each) => (each.decimal === member ? [] : each.clientUrls));
   const scheme = session.token && host.startsWith('https:') ? /^https:/ : /^https?:/;
-  return urls.filter((url) => session.canLogIn && scheme.test(url) && !shared.includes(url));
+
+  // A member's loopback URL leads to the browser's computer, where another program would get the token.
+  const isLocal = LOOPBACK.test(host) && all.some((each) => each.clientUrls.includes(host));
+  const safe = urls.filter((url) => !session.token || isLocal || url === host || !LOOPBACK.test(url));
+  return safe.filter((url) => session.canLogIn && scheme.test(url) && !shared.includes(url));
 }
 
 /** @type {(url: string, member: string, all: Listed[], timeout: number) => Promise<any>} Null unless that member responds. */

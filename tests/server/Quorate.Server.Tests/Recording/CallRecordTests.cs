@@ -169,6 +169,25 @@ public sealed class CallRecordTests : IAsyncLifetime
         File.Delete(path);
     }
 
+    [Fact]
+    public void Ended_leases_displace_no_deletion_and_only_root_sees_their_keys()
+    {
+        CallRecorder recorder = _server.Context.Calls;
+        Access[] keys = Accesses.OfLease([.. Enumerable.Repeat("k"u8.ToArray(), 1000)], isDeleted: true);
+        foreach (string method in Enumerable.Repeat("LeaseRevoke", 100).Prepend("Txn"))
+        {
+            recorder.Keep(new FinishedCall(new Caller("app", null), method, keys) { Kinds = CallKinds.Delete });
+        }
+
+        var request = new CallListRequest { Key = Bytes("k") };
+        Assert.Equal(["Txn", "LeaseRevoke"], MethodsFor(reader: null).Distinct());
+        Assert.Equal(["Txn"], MethodsFor("app"));
+        Assert.Empty(recorder.Recent.List(new CallListRequest(), "app", 1).Records[^1].Keys);
+
+        IEnumerable<string> MethodsFor(string? reader) =>
+            recorder.Recent.List(request, reader, 1).Records.Select(each => each.Method);
+    }
+
     private static void WaitUntil(Func<bool> condition) => Assert.True(SpinWait.SpinUntil(condition, TimeSpan.FromSeconds(30)));
 
     /// <summary>A call is recorded when it ends, which can be after its client has the response.</summary>

@@ -8,13 +8,11 @@ namespace Quorate.Server.Api.Recording;
 /// </summary>
 internal sealed class AuditStream(bool isError) : IAuditOutput
 {
-    /// <summary>A pipe does not mix a write of up to this many bytes with those of the server's log.</summary>
-    private const int AtomicSize = 4096;
-
     private readonly AppendedFile _file = new(descriptor: isError ? 2 : 1);
 
     public void Write(ReadOnlySpan<byte> lines)
     {
+        using Lock.Scope whole = (isError ? StandardLocks.Error : StandardLocks.Output).EnterScope();
         if (OperatingSystem.IsWindows())
         {
             using Stream console = isError ? Console.OpenStandardError() : Console.OpenStandardOutput();
@@ -22,12 +20,7 @@ internal sealed class AuditStream(bool isError) : IAuditOutput
             return;
         }
 
-        while (!lines.IsEmpty)
-        {
-            int end = Math.Max(lines[..Math.Min(lines.Length, AtomicSize)].LastIndexOf((byte)'\n'), lines.IndexOf((byte)'\n'));
-            _file.Write(lines[..(end + 1)]);
-            lines = lines[(end + 1)..];
-        }
+        _file.Write(lines);
     }
 
     public void Dispose() => _file.Dispose();

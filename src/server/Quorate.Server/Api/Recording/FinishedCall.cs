@@ -35,6 +35,9 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
 
     public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) Phases { get; init; }
 
+    /// <summary>Whether its keys are those of a lease, which the caller has not named.</summary>
+    public bool EndsLease => Method is "LeaseRevoke" or "LeaseExpire";
+
     /// <summary>Estimates the memory that the record keeps alive, in bytes.</summary>
     public int Weigh()
     {

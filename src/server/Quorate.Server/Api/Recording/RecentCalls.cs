@@ -22,6 +22,9 @@ internal sealed class RecentCalls(TimeProvider time)
         new(Kind.Slow, MiB / 2),
     ];
 
+    /// <summary>Under Kubernetes, expiring events would soon displace all other deletions.</summary>
+    private readonly Ring _leaseEnds = new(Kind.Delete, 2 * MiB);
+
     private long _count;
 
     public void Add(FinishedCall call, int weight)
@@ -33,7 +36,7 @@ internal sealed class RecentCalls(TimeProvider time)
             {
                 if (call.Is(ring.Kind))
                 {
-                    ring.Add(entry);
+                    (ring.Kind == Kind.Delete && call.EndsLease ? _leaseEnds : ring).Add(entry);
                 }
             }
         }
@@ -46,13 +49,14 @@ internal sealed class RecentCalls(TimeProvider time)
         List<Entry[]> copies = [];
         lock (_lock)
         {
-            foreach (Ring ring in _rings.Where(ring => request.Kinds.Count == 0 || request.Kinds.Contains(ring.Kind)))
+            foreach (IGrouping<Kind, Ring> rings in _rings.Append(_leaseEnds).GroupBy(ring => ring.Kind)
+                .Where(rings => request.Kinds.Count == 0 || request.Kinds.Contains(rings.Key)))
             {
-                copies.Add(ring.Entries.ToArray());
-                if (ring.Horizon is { } horizon)
+                copies.AddRange(rings.Select(ring => ring.Entries.ToArray()));
+                if (rings.Max(ring => ring.Horizon) is { } horizon)
                 {
                     long milliseconds = new DateTimeOffset(horizon).ToUnixTimeMilliseconds();
-                    response.Horizons.Add(new CallHorizon { Kind = ring.Kind, TimeUnixMs = milliseconds });
+                    response.Horizons.Add(new CallHorizon { Kind = rings.Key, TimeUnixMs = milliseconds });
                 }
             }
         }
@@ -66,17 +70,20 @@ internal sealed class RecentCalls(TimeProvider time)
         response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member)));
         return response;
 
+        // A user can revoke a lease without permission to read its keys.
+        Access[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
+
         bool IsWanted(Access access) => wanted.Key.IsEmpty
             || (wanted.Overlaps(access) && (request.Kinds is not [Kind.Delete] || access.Action == Action.Delete));
 
         bool Matches(FinishedCall call) => (reader is null || call.Caller.User == reader)
             && (request.User.Length == 0 || call.Caller.User == request.User)
             && (request.MaxAgeMs <= 0 || (now - call.Time).TotalMilliseconds <= request.MaxAgeMs)
-            && (wanted.Key.IsEmpty || Array.Exists(call.Keys, IsWanted));
+            && (wanted.Key.IsEmpty || Array.Exists(VisibleKeys(call), IsWanted));
 
         FinishedCall WithWantedKeys(FinishedCall call)
         {
-            Access[] keys = Array.FindAll(call.Keys, IsWanted);
+            Access[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
             return call with { Keys = keys, OmittedKeys = call.OmittedKeys + call.Keys.Length - keys.Length };
         }
     }
