@@ -122,7 +122,7 @@ public sealed class BackupTests : IDisposable
                 ($"verify {other}/none", "no such directory"),
                 ($"restore {other} --data-dir {other}/data", "is not a backup"),
                 ($"restore {other} --data-dir=", "--data-dir is empty"),
-                ($"restore {other} --data-dir {other}/data --point x --exact", "leave out --exact"),
+                ($"restore {other} --data-dir {other}/data --point x --exact", "omit --exact"),
                 ($"restore {other}", "required flag(s) \"data-dir\" not set"),
             ])
         {
