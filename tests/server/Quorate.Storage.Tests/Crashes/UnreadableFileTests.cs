@@ -96,7 +96,7 @@ public sealed partial class UnreadableFileTests
             Assert.Contains("it was truncated", Assert.Throws<BoltException>(() => Count(database)).Message);
         }
 
-        Assert.Contains("cut", Assert.Throws<BoltException>(() =>
+        Assert.Contains("truncated", Assert.Throws<BoltException>(() =>
             BoltDatabase.Open(LocalFileSystem.Instance, path, s_options with { ReadOnly = true })).Message);
     }
 
