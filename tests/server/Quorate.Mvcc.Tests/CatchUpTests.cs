@@ -118,7 +118,7 @@ public sealed class CatchUpTests : IDisposable
             }
 
             return events;
-        }));
+        })).WaitAsync(TimeSpan.FromMinutes(2));
         await ended.CancelAsync();
         await running;
         Assert.Equal(Enumerable.Range(0, 40).Select(number => 500 - (number * 10)), received);

@@ -41,9 +41,11 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.Equal(Many + 1, Read(greedy).Count + Read(other).Count);
         _ = _store.Watches.RunAsync(_ended.Token);
 
+        // The read begins first. If it held its lock when the event came, the delivery would wait for a turn that nobody runs.
+        Task<WatchOutput?> reading = other.ReadAsync(Cancellation).AsTask();
         _store.Put("a", "1");
         _store.Put("b", "2");
-        Assert.Equal(3, (await other.ReadAsync(Cancellation))!.Revision);
+        Assert.Equal(3, (await reading.WaitAsync(TimeSpan.FromMinutes(1), Cancellation))!.Revision);
         Assert.InRange(_store.Watches.PendingEventCount, 0, Many / 10);
 
         // Run the FairScheduler in a loop: another thread queues the job that delivers the events, and may not have done so yet.
