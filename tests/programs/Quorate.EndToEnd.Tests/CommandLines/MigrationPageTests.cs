@@ -46,14 +46,15 @@ public sealed partial class MigrationPageTests : IDisposable
             await TypeAsync(blocks[0], output => Count(output, "https://") == 3);
             await TypeAsync(blocks[1], output => output.Contains("before.db", StringComparison.Ordinal));
             await TypeAsync(blocks[2], output => output.Contains("ETCD_INITIAL_CLUSTER_STATE=\"existing\"",
-                StringComparison.Ordinal));
+                StringComparison.Ordinal), doneError: "Peer URLs already exists");
             fourth = await StartAsync(blocks[3], free);
             await TypeAsync(blocks[4], output => Count(output, ", started, ") == 4
                 && Hash().Matches(output) is { Count: 4 } hashes
                 && hashes.DistinctBy(hash => hash.Value).Count() == 1);
-            await TypeAsync(blocks[5], output => output.Contains("removed from cluster", StringComparison.Ordinal));
+            await TypeAsync(blocks[5], output => output.Contains("Leadership transferred", StringComparison.Ordinal));
+            await TypeAsync(blocks[6], output => output.Contains("removed from cluster", StringComparison.Ordinal),
+                doneError: "member ID is not provided");
             await _members[0].Program!.ExitAsync();
-            _exports.Add("export ETCDCTL_ENDPOINTS=${ETCDCTL_ENDPOINTS#*,}");
 
             foreach (ClusterMember member in _members.Skip(1))
             {
@@ -70,7 +71,7 @@ public sealed partial class MigrationPageTests : IDisposable
                 await fourth.StopAsync();
                 await fourth.DisposeAsync();
                 fourth = await StartAsync(blocks[3].Replace($"--compat-version {version} ", "", StringComparison.Ordinal), free);
-                await TypeAsync(blocks[6], output => output.Contains("\"etcdcluster\":\"3.7.0\"", StringComparison.Ordinal));
+                await TypeAsync(blocks[7], output => output.Contains("\"etcdcluster\":\"3.7.0\"", StringComparison.Ordinal));
             }
         }
         finally
@@ -96,7 +97,7 @@ public sealed partial class MigrationPageTests : IDisposable
             .Replace("/var/lib/etcd", Path.Combine(_certified.Folder, "data"), StringComparison.Ordinal)
             .Replace("--compat-version 3.5 ", etcd == Programs.Etcd ? $"--compat-version {version} "
             : "", StringComparison.Ordinal))];
-        Assert.Equal(7, blocks.Length);
+        Assert.Equal(8, blocks.Length);
         return blocks;
     }
 
@@ -104,15 +105,22 @@ public sealed partial class MigrationPageTests : IDisposable
     /// Runs a code block of the guide in bash, and repeats it until it succeeds and <paramref name="fits"/> accepts its output.
     /// Variables that the block exports are also set for later blocks.
     /// </summary>
-    private async Task TypeAsync(string block, Func<string, bool> fits)
+    /// <param name="doneError">The error that shows that an earlier attempt took effect, although it timed out.</param>
+    private async Task TypeAsync(string block, Func<string, bool> fits, string? doneError = null)
     {
         Command last = new(-1, "", "");
+        HashSet<string> errors = [];
+        bool hasTimedOut = false;
         await Eventually.HoldsAsync(async () =>
             {
                 last = await Command.RunAsync("ip", ["netns", "exec", _network!.Switch, "bash", "-ec", Script(block)]);
-                return last.ExitCode == 0 && fits(last.Output);
+                errors.UnionWith(last.Error.Split('\n').Where(line => line.StartsWith("Error:", StringComparison.Ordinal)));
+                bool wasDone = hasTimedOut && doneError is not null && last.Error.Contains(doneError, StringComparison.Ordinal)
+                    && !IsTimeout(last);
+                hasTimedOut |= IsTimeout(last);
+                return wasDone || (last.ExitCode == 0 && fits(last.Output));
             },
-            () => $"{block}\n{last.Output}{last.Error}");
+            () => $"{block}\nAll attempts: {string.Join("; ", errors)}\n{last.Output}{last.Error}");
         _exports.AddRange(block.Split('\n').Where(line => line.StartsWith("export ", StringComparison.Ordinal)));
     }
 
@@ -141,6 +149,8 @@ public sealed partial class MigrationPageTests : IDisposable
         member.Restart();
         await TypeAsync("etcdctl endpoint health", _ => true);
     }
+
+    private static bool IsTimeout(Command command) => ((string[])["deadline exceeded", "timed out"]).Any(command.Error.Contains);
 
     private static int Count(string text, string part) => text.Split(part).Length - 1;
 
