@@ -56,7 +56,7 @@ public partial class EtcdClient
         CancellationToken cancellation = default)
     {
         string[] urls = [.. peerUrls];
-        return ChangeWhenReadyAsync(() => AddMemberAsync(urls, isLearner, cancellation), wait, cancellation);
+        return ChangeWhenReadyAsync(() => AddMemberAsync(urls, isLearner, cancellation), wait, retrying: null, cancellation);
     }
 
     /// <summary>Removes a member from the cluster. Its process then exits.</summary>
@@ -165,7 +165,9 @@ public partial class EtcdClient
     /// Requests a change of the membership, and repeats it for some time while the cluster refuses it because members have not
     /// started, connected or caught up. A request whose outcome is unknown is not repeated.
     /// </summary>
-    internal async Task<T> ChangeWhenReadyAsync<T>(Func<Task<T>> change, TimeSpan wait, CancellationToken cancellation)
+    /// <param name="retrying">Receives each error that leads to another attempt.</param>
+    internal async Task<T> ChangeWhenReadyAsync<T>(Func<Task<T>> change, TimeSpan wait, Action<EtcdException>? retrying,
+        CancellationToken cancellation)
     {
         long start = Options.TimeProvider.GetTimestamp();
         bool isEndless = wait == Timeout.InfiniteTimeSpan;
@@ -186,6 +188,7 @@ public partial class EtcdClient
             catch (EtcdException error) when ((isEndless || Options.TimeProvider.GetElapsedTime(start) < wait)
                 && (isRequested ? MemberChanger.IsNotReady(error) : error.IsTransient))
             {
+                retrying?.Invoke(error);
                 await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }
         }

@@ -179,6 +179,14 @@ public sealed class MemberCommandTests : IAsyncLifetime
             (0, "Nothing was changed: m1 (a1) is a voter at http://a1:2380\n", ""),
             await RunAsync("member replace m1 --peer-urls=http://a1:2380"));
 
+    [Fact]
+    public async Task A_change_with_the_wait_flag_says_once_why_it_waits()
+    {
+        (int code, _, string error) = await RunAsync("member remove f6 --wait=1m");
+
+        Assert.Equal((0, "Waiting: etcdserver: unhealthy cluster\n"), (code, error));
+    }
+
     private void AddNamed()
     {
         Add(0xb2, "db1");
@@ -222,11 +230,16 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     public sealed class Members(List<Member> members) : Cluster.ClusterBase
     {
+        /// <summary>How often the removal of the member f6 is still refused.</summary>
+        private int _refusals = 2;
+
         public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberListResponse { Header = s_header, Members = { members } });
 
         public override Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context) =>
-            Task.FromResult(new MemberRemoveResponse { Header = s_header });
+            request.ID == 0xf6 && _refusals-- > 0
+                ? throw new RpcException(new Status(StatusCode.Unavailable, EtcdErrors.UnhealthyCluster.Message))
+                : Task.FromResult(new MemberRemoveResponse { Header = s_header });
 
         public override Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberUpdateResponse { Header = s_header });

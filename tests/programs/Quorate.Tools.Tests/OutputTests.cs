@@ -260,8 +260,14 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("member promote --name=n2", "no learner is named n2, and learner b0d729fd02cd7528 has not started: start it at "
         + "http://127.0.0.1:21533,http://127.0.0.1:21534")]
     public async Task Etcdctl_member_promote_prints_advice_below_the_error_message_if_the_learner_is_not_ready(
-        string line, string advice) =>
-        Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"), await RunAsync(line));
+        string line, string advice)
+    {
+        (int code, string output, string error) = await RunAsync(line);
+
+        // A fast machine can retry within the millisecond.
+        Assert.Equal((1, "", $"Error: {EtcdErrors.LearnerNotReady.Message}\n{advice}\n"),
+            (code, output, error.Replace($"Waiting: {advice}\n", "", StringComparison.Ordinal)));
+    }
 
     [Theory]
     [InlineData("limit set prefix /a/ --keys 7 --bytes=1.5MB",

@@ -18,7 +18,16 @@ internal static class MemberChangeRunner
     {
         TimeSpan wait = WaitOf(context);
         await using EtcdClient client = await context.ConnectAsync(wait: wait).ConfigureAwait(false);
-        return await client.ChangeWhenReadyAsync(() => change(client), wait, CancellationToken.None).ConfigureAwait(false);
+        HashSet<string> shown = [];
+        return await client.ChangeWhenReadyAsync(() => change(client), wait, Show, CancellationToken.None).ConfigureAwait(false);
+
+        void Show(EtcdException error)
+        {
+            if (shown.Add(error.Message))
+            {
+                Console.Error.WriteLine($"Waiting: {error.Advice ?? error.Message}");
+            }
+        }
     }
 
     /// <summary>Runs a change of several steps that ends with a new voter. Prints its progress, and then that voter.</summary>
