@@ -15,6 +15,7 @@ internal sealed class Removal(MemberContext local)
 {
     private const string Reason = "the member has been permanently removed from the cluster";
 
+    private static readonly TimeSpan s_earlyRetryInterval = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
@@ -89,9 +90,11 @@ internal sealed class Removal(MemberContext local)
 
         try
         {
-            await _time.PauseAsync(linger, local.Ending).ConfigureAwait(false);
+            // Ask at once: the others may have been stopped by the time that the lingering ends.
+            Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = IsPlanted(Bug.RemovedMemberLeavesAtOnce)
-                || await WaitUntilKnownAsync(local.Ending).ConfigureAwait(false);
+                || await WaitUntilKnownAsync(lingering, local.Ending).ConfigureAwait(false);
+            await lingering.ConfigureAwait(false);
             if (_successor is not null && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
                 // The cluster still counts on this host, so the exit must not look like a success.
@@ -140,7 +143,8 @@ internal sealed class Removal(MemberContext local)
     /// <summary>
     /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
     /// </summary>
-    private async Task<bool> WaitUntilKnownAsync(CancellationToken cancellation)
+    /// <param name="lingering">Until it completes, the news may still be on its way, so waiting needs no warning.</param>
+    private async Task<bool> WaitUntilKnownAsync(Task lingering, CancellationToken cancellation)
     {
         long start = _time.GetTimestamp(), lastLogged = 0;
         IReadOnlyList<ClusterMember> remaining = local.Cluster.Sorted;
@@ -164,6 +168,12 @@ internal sealed class Removal(MemberContext local)
             if (_time.GetElapsedTime(start) >= s_limit)
             {
                 return false;
+            }
+
+            if (!lingering.IsCompleted)
+            {
+                await _time.PauseAsync(s_earlyRetryInterval, cancellation).ConfigureAwait(false);
+                continue;
             }
 
             if (lastLogged == 0 || _time.GetElapsedTime(lastLogged) >= s_logInterval)

@@ -7,8 +7,6 @@ namespace Quorate.EndToEnd.Tests.Stories;
 /// <summary>Runs the commands of docs/start/tutorial.md in one shell, on a loopback address that no other test uses.</summary>
 public sealed class TutorialStory : IDisposable
 {
-    private const string Finished = "the tutorial is ready to clean up";
-
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
@@ -25,31 +23,43 @@ public sealed class TutorialStory : IDisposable
             PATH='{Path.GetDirectoryName(Programs.Etcd)}':$PATH
             exec 2>&1
             trap wait EXIT
-            {string.Concat(blocks[..^1])}
-            echo {Finished}
+            {string.Concat(blocks[..^1].Select((block, index) => $"{block}echo {EndOf(index)}\n"))}
             """;
 
         // timeout passes SIGTERM on to the members that the shell has started.
         await using var shell = RunningProgram.Start("timeout", ["300", "bash", "-c", script]);
         try
         {
-            await shell.PrintedAsync(Finished);
+            // Each block has its own time limit.
+            for (int index = 0; index < blocks.Length - 1; index++)
+            {
+                await shell.PrintedAsync(EndOf(index));
+            }
+
             AssertOutput(page, shell.Output);
             string console = Regex.Match(page, "<(http://.*?)>").Groups[1].Value;
             await Eventually.HoldsAsync(() => ServesPageAsync(console), () => $"no page at {console}");
 
-            // The shell waits for all members, including the removed one, which has to exit by itself.
+            // The shell waits for all members.
             await Command.OutputAsync("bash", ["-ec", $"cd '{_folder}'\n{blocks[^1]}"]);
-            await shell.ExitAsync();
+            await Eventually.HoldsAsync(() => shell.HasExited, () => "a member still runs after the tutorial's clean-up");
         }
         finally
         {
+            foreach (string log in Directory.GetFiles(_folder, "*.log").Order())
+            {
+                TestContext.Current.TestOutputHelper?.WriteLine(
+                    $"--- {Path.GetFileName(log)}\n{string.Join('\n', File.ReadLines(log).TakeLast(30))}");
+            }
+
             if (!shell.HasExited)
             {
                 await shell.StopAsync();
             }
         }
     }
+
+    private static string EndOf(int block) => $"block {block} has ended";
 
     private static void AssertOutput(string page, string output)
     {

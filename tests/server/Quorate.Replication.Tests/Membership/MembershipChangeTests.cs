@@ -1,6 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
+using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Membership;
 
@@ -160,6 +161,46 @@ public sealed class MembershipChangeTests
         followers[0].Running.ReportRemoved();
         cluster.Until(() => followers[0].Running.Stopped.IsCompleted);
         Assert.True(followers[0].Running.WasRemoved);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_removed_member_stops_even_if_the_others_stop_soon_after_the_removal(bool removesLeader)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d");
+        cluster.RunFor(s_untilHealthy);
+        VirtualMember leaving = cluster.Machines.First(machine => machine.Running.IsLeader == removesLeader);
+        cluster.Wait(leaving.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None));
+        cluster.RunFor(TimeSpan.FromMilliseconds(200));
+        Assert.False(leaving.Running.Stopped.IsCompleted);
+
+        cluster.Machines.FindAll(machine => machine != leaving).ForEach(machine => machine.Crash());
+        cluster.RunFor(TimeSpan.FromSeconds(2));
+
+        Assert.True(leaving.Running.Stopped.IsCompleted);
+        Assert.DoesNotContain(leaving.Lines, line => line.Contains("waits-for=", StringComparison.Ordinal));
+    }
+
+    /// <summary>The removed member relies on this when it stops.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_member_that_has_applied_a_removal_still_knows_of_it_after_a_power_loss(bool removesLeader)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b");
+        cluster.RunFor(s_untilHealthy);
+        VirtualMember leaving = cluster.Machines.First(machine => machine.Running.IsLeader == removesLeader);
+        VirtualMember staying = cluster.Machines.First(machine => machine != leaving);
+        cluster.Loses = message => message.Type == Raft.MessageType.TimeoutNow;
+        _ = leaving.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None);
+        cluster.Until(() => staying.Running.Cluster.Removed.Count == 1);
+
+        staying.Crash(CrashLoss.All);
+        leaving.Crash();
+        staying.Start();
+
+        cluster.Until(() => staying.Running.IsLeader);
     }
 
     [Theory]
