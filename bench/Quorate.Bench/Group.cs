@@ -6,6 +6,9 @@ public enum Group
     /// <summary>One that is warm and has the keys that the rows read.</summary>
     Common,
 
+    /// <summary>The same with authentication.</summary>
+    Authenticated,
+
     /// <summary>A new one.</summary>
     Own,
 

@@ -11,7 +11,7 @@ internal static class ProcessRows
 
     public static IReadOnlyList<Row> All { get; } =
     [
-        new("put-slow", Group.Common, PutSlowly),
+        new("put-slow", Group.Common, PutSlowly) { IsPaced = true },
         new("etcdctl-put", Group.Common, (server, _) => RunCommands(server)),
         new("idle", Group.Own, Idle),
         new("memory", Group.Own, (server, _) => MemoryAfterLoad(server)),

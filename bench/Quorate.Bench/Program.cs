@@ -5,7 +5,7 @@ using Quorate.Bench.Tenants;
 
 // Starts each program in turn with the same load on the same machine, and prints each figure with its ratio.
 const string Usage = """
-    usage: Quorate.Bench [--tls] [--chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
+    usage: Quorate.Bench [--tls] [--profile | --chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
            Quorate.Bench [--tls] --large ETCD [GIGABYTES [NODES [TASKS]]]
     """;
@@ -17,14 +17,16 @@ if (args is ["--tls", not "--attach", ..])
     args = args[1..];
 }
 
+Profile.IsEnabled = args is ["--profile", ..];
+args = Profile.IsEnabled ? args[1..] : args;
 string? chart = args is ["--chart", string file, ..] ? file : null;
 args = chart is null ? args : args[2..];
 Row[] known =
 [
-    .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. ObservingRows.All,
-    .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
+    .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
+    .. ObservingRows.All, .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
-if (args.Length < 2 || args[0] is "--tls" or "--chart")
+if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart")
 {
     Console.Error.WriteLine($"{Usage}\nrows: {string.Join(' ', known.Select(row => row.Name))}");
     return 2;
@@ -55,18 +57,25 @@ if (args[0] == "--large")
 }
 
 string[] names = args.Length > 4 ? args[4].Split(',') : defaults;
-names = [.. names.SelectMany(name => name == "tenants" ? TenantRows.All.Select(row => row.Name) : [name])];
+Dictionary<string, IEnumerable<Row>> families = new() { ["tenants"] = TenantRows.All, ["go"] = GoRows.All };
+names = [.. names.SelectMany(name => families.GetValueOrDefault(name)?.Select(row => row.Name) ?? [name])];
 if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != name)) is { } unknown)
 {
     Console.Error.WriteLine($"no such row: {unknown}");
     return 2;
 }
 
-string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m"];
+string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m", .. GoRows.All.Select(row => row.Name)];
 Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains("all") && !onlyByName.Contains(row.Name)))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
 {
+    if (rows.FirstOrDefault(row => row.Group == Group.Authenticated) is { } needsUsers)
+    {
+        Console.Error.WriteLine($"{needsUsers.Name} needs a cluster of its own");
+        return 2;
+    }
+
     using var running = new ServerUnderTest(int.Parse(args[2]), args[1]);
     foreach (Row row in rows)
     {
@@ -81,7 +90,8 @@ int members = args.Length > 2 ? int.Parse(args[2]) : 1;
 Dictionary<string, Figure[]> theirs = [], ours = [];
 try
 {
-    MeasureInRounds([.. rows.Where(row => row.Group == Group.Common)]);
+    MeasureInRounds(Group.Common);
+    MeasureInRounds(Group.Authenticated);
     Measure(args[0], theirs);
     Measure(args[1], ours);
 }
@@ -108,11 +118,10 @@ foreach (Row row in rows)
 
 if (chart is not null)
 {
-    // A row that paces its calls has the same rate on both servers.
     File.WriteAllText(chart, Chart.Draw($"Calls a second, {setting.Replace("(s)", members > 1 ? "s" : "")}",
     [
         .. from row in rows
-           where row.Name != "put-slow" && theirs.GetValueOrDefault(row.Name) is [{ Name: Chart.Rate }, ..]
+           where !row.IsPaced && theirs.GetValueOrDefault(row.Name) is [{ Name: Chart.Rate }, ..]
            select (row.Name, theirs[row.Name][0].Value, ours[row.Name][0].Value),
     ]));
 }
@@ -120,17 +129,25 @@ if (chart is not null)
 return 0;
 
 // The speed of a shared machine changes within seconds. So the two servers take short turns, and the middle round counts.
-void MeasureInRounds(Row[] common)
+void MeasureInRounds(Group group)
 {
     const int Rounds = 5;
+    Row[] common = [.. rows.Where(row => row.Group == group)];
     if (common.Length == 0)
     {
         return;
     }
 
     using ServerUnderTest their = new(args[0], members), our = new(args[1], members);
-    Rows.Fill(their);
-    Rows.Fill(our);
+    foreach (ServerUnderTest server in (ServerUnderTest[])[their, our])
+    {
+        Rows.Fill(server);
+        if (group == Group.Authenticated)
+        {
+            Users.Enable(server, GoRows.User);
+        }
+    }
+
     TimeSpan turn = duration / Rounds;
     foreach (Row row in common)
     {
@@ -146,7 +163,7 @@ void Measure(string program, Dictionary<string, Figure[]> figures)
 {
     // Rows of a million keys share their server; each of the others has its own.
     foreach (IGrouping<string, Row> group in rows
-        .Where(row => row.Group != Group.Common && (figures == ours || !row.IsOnlyOurs))
+        .Where(row => row.Group is Group.Own or Group.Million && (figures == ours || !row.IsOnlyOurs))
         .GroupBy(row => row.Group == Group.Own ? row.Name : ""))
     {
         using var server = new ServerUnderTest(program, group.First().Members ?? members, flags: group.First().Flags);

@@ -8,6 +8,9 @@ public sealed record Row(string Name, Group Group, Func<ServerUnderTest, TimeSpa
     /// <summary>Whether the row uses something that Go etcd lacks, so that only Quorate runs it.</summary>
     public bool IsOnlyOurs { get; init; }
 
+    /// <summary>Whether the load has a fixed rate, which therefore says nothing about the server.</summary>
+    public bool IsPaced { get; init; }
+
     /// <summary>More flags for the members, for a row with a server of its own.</summary>
     public IReadOnlyList<string> Flags { get; init; } = [];
 }

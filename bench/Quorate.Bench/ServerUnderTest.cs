@@ -43,6 +43,8 @@ public sealed partial class ServerUnderTest : IDisposable
 
     public IReadOnlyList<string> Addresses { get; }
 
+    public IEnumerable<int> ProcessIds => _processes.Select(process => process.Id);
+
     /// <summary>From the start of the program to the first answer.</summary>
     public TimeSpan StartTime { get; private set; }
 

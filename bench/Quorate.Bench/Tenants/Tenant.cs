@@ -6,13 +6,12 @@ namespace Quorate.Bench.Tenants;
 /// <summary>A user who is logged in at the leader, and owns the keys that begin with its name and a slash.</summary>
 public sealed record Tenant(string Name, string Address, string Token)
 {
-    public const string Password = "password";
-
     public ByteString Prefix => Key("");
 
     public static Tenant LogIn(ServerUnderTest server, string name)
     {
-        byte[] answer = server.Ask(Requests.Auth + "Authenticate", new AuthenticateRequest { Name = name, Password = Password });
+        var login = new AuthenticateRequest { Name = name, Password = Users.Password };
+        byte[] answer = server.Ask(Requests.Auth + "Authenticate", login);
         return new Tenant(name, server.Addresses[0], AuthenticateResponse.Parser.ParseFrom(answer).Token);
     }
 

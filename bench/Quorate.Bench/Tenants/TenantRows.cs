@@ -1,6 +1,4 @@
-using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Tenants;
 
 namespace Quorate.Bench.Tenants;
@@ -49,7 +47,7 @@ public static class TenantRows
     private static Figure[] Measure(ServerUnderTest server, TimeSpan duration, Func<Tenant, GreedyLoad?> load,
         Preparation? prepare)
     {
-        EnableUsers(server, "greedy", "modest");
+        Users.Enable(server, "greedy", "modest");
         Tenant root = Tenant.LogIn(server, "root");
         Tenant greedy = Tenant.LogIn(server, "greedy");
         Tenant modest = Tenant.LogIn(server, "modest");
@@ -75,22 +73,6 @@ public static class TenantRows
             new("put p50 ms", kinds[0].Sample.Percentile(0.5)), new("max ms", kinds.Max(each => each.Sample.Percentile(1))),
             new("errors", kinds.Sum(each => each.Sample.Errors)), new("elections", TermOf(server, root) - term), .. ofGreedy,
         ];
-    }
-
-    private static void EnableUsers(ServerUnderTest server, params string[] tenants)
-    {
-        foreach (string name in tenants.Append("root"))
-        {
-            ByteString prefix = ByteString.CopyFromUtf8($"{name}/");
-            ByteString end = Requests.EndOf(prefix);
-            var keys = new Permission { PermType = Permission.Types.Type.Readwrite, Key = prefix, RangeEnd = end };
-            server.Ask(Requests.Auth + "UserAdd", new AuthUserAddRequest { Name = name, Password = Tenant.Password });
-            server.Ask(Requests.Auth + "RoleAdd", new AuthRoleAddRequest { Name = name });
-            server.Ask(Requests.Auth + "RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = name, Perm = keys });
-            server.Ask(Requests.Auth + "UserGrantRole", new AuthUserGrantRoleRequest { User = name, Role = name });
-        }
-
-        server.Ask(Requests.Auth + "AuthEnable", new AuthEnableRequest());
     }
 
     /// <summary>The highest term of the members. Each election raises it.</summary>
