@@ -22,6 +22,24 @@ public sealed partial class RaftNode
         _confirmedReads = 0;
     }
 
+    private void ForwardReadIndex(Message request)
+    {
+        if (_leader == 0)
+        {
+            Log($"{Id:x} no leader at term {_term}; dropping index reading msg");
+            return;
+        }
+
+        Send(new Message
+        {
+            Type = MessageType.ReadIndex,
+            To = _leader,
+            From = request.From,
+            Entries = request.Entries,
+            LogTerm = _options.ConfirmsOwnReads && request.From == 0 ? _term : 0,
+        });
+    }
+
     private void HandleReadIndex(Message message)
     {
         if (message.Entries.Count != 1)
@@ -55,9 +73,7 @@ public sealed partial class RaftNode
 
     private void StartRead(Message request)
     {
-        bool alone = _configuration.Voters.Voters.Count == 1 && !_configuration.Voters.IsJoint
-            && _configuration.Voters.Contains(Id);
-        if (alone)
+        if (IsConfirmedOnArrival(request))
         {
             AnswerRead(request, _log.Committed);
             return;
@@ -65,6 +81,17 @@ public sealed partial class RaftNode
 
         _pendingReads.Enqueue((request, _log.Committed));
         BroadcastHeartbeat();
+    }
+
+    /// <summary>
+    /// A read is safe once each member of a quorum has been in this term at some moment after the read began: no later leader
+    /// can have been elected before it. The leader is in this term now, and a follower that names the term was when it asked.
+    /// </summary>
+    private bool IsConfirmedOnArrival(Message request)
+    {
+        ulong witness = request.LogTerm == _term ? request.From : Id;
+        return !_configuration.Voters.IsJoint
+            && _configuration.Voters.CommittedIndex(id => id == Id || id == witness ? 1UL : 0) == 1;
     }
 
     private ReadOnlyMemory<byte> ReadContext()

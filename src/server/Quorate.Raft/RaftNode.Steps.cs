@@ -186,13 +186,7 @@ public sealed partial class RaftNode
                 Hup(transfer: true);
                 break;
             case MessageType.ReadIndex:
-                if (_leader == 0)
-                {
-                    Log($"{Id:x} no leader at term {_term}; dropping index reading msg");
-                    break;
-                }
-
-                Send(new Message { Type = MessageType.ReadIndex, To = _leader, From = message.From, Entries = message.Entries });
+                ForwardReadIndex(message);
                 break;
             case MessageType.ReadIndexResp:
                 if (message.Entries.Count != 1)

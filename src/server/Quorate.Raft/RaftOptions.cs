@@ -82,6 +82,12 @@ public sealed record RaftOptions
     /// </summary>
     public bool OmitsRepeatedResponses { get; init; }
 
+    /// <summary>
+    /// Makes a follower name its term when it asks for a read index, in the field <see cref="Message.LogTerm"/>, which etcd
+    /// ignores there. If the follower and the leader are a quorum, the leader then needs no round of heartbeats.
+    /// </summary>
+    public bool ConfirmsOwnReads { get; init; }
+
     /// <summary>The index of the last entry that the host had applied before the start.</summary>
     public ulong Applied { get; init; }
 

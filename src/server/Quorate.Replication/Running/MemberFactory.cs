@@ -137,6 +137,7 @@ internal static class MemberFactory
             WaitsForSlowVotes = true,
             StopsAtOwnRemoval = true,
             OmitsRepeatedResponses = true,
+            ConfirmsOwnReads = true,
             MaxInflightMessages = options.MaxInflightMessages,
             MaxInflightBytes = (ulong)Math.Max(options.MaxEntryBytes / 4, 1 << 20),
             Applied = start.Applied,

@@ -24,7 +24,7 @@ internal static class Print
             MessageType.HeartbeatResp => Context(message),
             MessageType.Snap when message.Snapshot!.Metadata is var snapshot =>
                 $" {snapshot.Index}@{snapshot.Term} {snapshot.ConfState}",
-            MessageType.ReadIndex => $" {Text(message.Entries[0].Data)}",
+            MessageType.ReadIndex => $" {Text(message.Entries[0].Data)}" + (message.LogTerm > 0 ? $" in t{message.LogTerm}" : ""),
             MessageType.ReadIndexResp => $" {message.Index} {Text(message.Entries[0].Data)}",
             _ => "",
         };

@@ -35,6 +35,7 @@ internal sealed class RandomCluster
             PreVote = _random.Next(2) == 0,
             CheckQuorum = _random.Next(2) == 0,
             StepDownOnRemoval = _random.Next(2) == 0,
+            ConfirmsOwnReads = seed % 3 > 0,
             MaxSizePerMessage = (ulong)new[] { 0, 100, 1 << 20 }[_random.Next(3)],
             MaxInflightMessages = _random.Next(1, 9),
             MaxCommittedSizePerReady = (ulong)_random.Next(1, 300),
