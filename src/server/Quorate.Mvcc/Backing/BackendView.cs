@@ -50,6 +50,9 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     /// <summary>Returns a finder that speeds up reading many rows; null if the database has no rows.</summary>
     public BoltFinder? Finder() => _rows is null ? null : new BoltFinder(_rows);
 
+    /// <summary>The same for scattered rows. It finds only committed ones.</summary>
+    public StagedFinder? StagedFinder() => _rows is null ? null : new StagedFinder(committed, _rows);
+
     /// <summary>Finds the row of a revision. Returns false if a compaction has removed it.</summary>
     /// <param name="finder">A finder of this view; null to read a single row.</param>
     public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null)

@@ -60,6 +60,7 @@ internal sealed class KeyNode(bool isLeaf, long epoch)
             int end = below is null || node.Count == 0 || node.Keys[node.Count - 1].AsSpan().SequenceCompareTo(below) < 0
                 ? node.Count
                 : node.LowerBound(below);
+            node.LoadIntoCache(place, end);
             for (; place < end; place++)
             {
                 yield return (KeyHistory)node.Items[place]!;
@@ -223,6 +224,15 @@ internal sealed class KeyNode(bool isLeaf, long epoch)
         Array.Copy(Keys, copy.Keys, Count);
         Array.Copy(Items, copy.Items, Count);
         return copy;
+    }
+
+    /// <summary>Reads histories in a tight loop, in which their cache misses overlap. A volatile read is not elided.</summary>
+    private void LoadIntoCache(int from, int end)
+    {
+        foreach (object? item in Items.AsSpan(from, Math.Max(0, end - from)))
+        {
+            _ = ((KeyHistory)item!).Count;
+        }
     }
 
     private void MoveFrom(KeyNode left, int keep)

@@ -5,6 +5,9 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>A place in the rows of a range. A copy of it remembers the place.</summary>
 internal struct RowCursor(OpenRead read, RowChunk? first)
 {
+    /// <summary>Rows are stored by revision, so those of neighbouring keys are scattered over the file.</summary>
+    private const int Lookahead = 6;
+
     private RowChunk? _chunk = first;
     private int _index;
 
@@ -18,6 +21,10 @@ internal struct RowCursor(OpenRead read, RowChunk? first)
         if (++_index == _chunk!.Count)
         {
             (_chunk, _index) = (_chunk.Next, 0);
+        }
+        else if (_chunk.Rows is { } rows && _index + Lookahead < rows.Length)
+        {
+            rows[_index + Lookahead].Prefetch();
         }
     }
 }

@@ -1,12 +1,16 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Storage.Bolt;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>Finds the rows of revisions in a view of the database.</summary>
 internal static class RowFetcher
 {
+    /// <summary>About the number of cache misses that a processor can wait for at once.</summary>
+    private const int GroupSize = 16;
+
     /// <exception cref="Storage.StorageException">The database lacks the row.</exception>
     public static Row Fetch(BackendView view, Revision revision, BoltFinder? finder = null) =>
         view.TryGetRow(revision.Main, revision.Sub, out Row row, finder)
@@ -20,16 +24,52 @@ internal static class RowFetcher
     /// <exception cref="Storage.StorageException">The database lacks a row.</exception>
     public static Row[] Fetch(BackendView view, ReadOnlySpan<Revision> revisions)
     {
-        BoltFinder? finder = revisions.Length > 1 ? view.Finder() : null;
-        int[]? order = IsAscending(revisions) ? null : OrderOf(revisions);
         var rows = new Row[revisions.Length];
+        if (!IsAscending(revisions) && view.StagedFinder() is { } staged)
+        {
+            int[] order = OrderOf(revisions);
+            for (int from = 0; from < order.Length; from += GroupSize)
+            {
+                FetchGroup(view, staged, revisions, order.AsSpan(from, Math.Min(GroupSize, order.Length - from)), rows);
+            }
+
+            return rows;
+        }
+
+        BoltFinder? finder = revisions.Length > 1 ? view.Finder() : null;
         for (int index = 0; index < rows.Length; index++)
         {
-            int place = order?[index] ?? index;
-            rows[place] = Fetch(view, revisions[place], finder);
+            rows[index] = Fetch(view, revisions[index], finder);
         }
 
         return rows;
+    }
+
+    /// <param name="group">Indexes of <paramref name="revisions"/> and <paramref name="rows"/>.</param>
+    private static void FetchGroup(BackendView view, StagedFinder finder, ReadOnlySpan<Revision> revisions,
+        ReadOnlySpan<int> group, Row[] rows)
+    {
+        Span<byte> key = stackalloc byte[RevisionKey.Length];
+        Span<StagedFinder.Place> places = stackalloc StagedFinder.Place[group.Length];
+        for (int index = 0; index < group.Length; index++)
+        {
+            Revision revision = revisions[group[index]];
+            RevisionKey.Write(key, revision.Main, revision.Sub);
+            places[index] = finder.Locate(key);
+        }
+
+        foreach (StagedFinder.Place place in places)
+        {
+            finder.Prefetch(place);
+        }
+
+        for (int index = 0; index < group.Length; index++)
+        {
+            Revision revision = revisions[group[index]];
+            RevisionKey.Write(key, revision.Main, revision.Sub);
+            bool isFound = finder.TryGet(places[index], key, out ReadOnlySpan<byte> value);
+            rows[group[index]] = isFound ? new Row(value) : Fetch(view, revision);
+        }
     }
 
     private static bool IsAscending(ReadOnlySpan<Revision> revisions)

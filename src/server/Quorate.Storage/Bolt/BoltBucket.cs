@@ -30,7 +30,7 @@ public sealed class BoltBucket
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         Page leaf = LeafOf(key, out Page parent, out int child);
-        return leaf.TryGetValue(key, parent, child, out value);
+        return leaf.TryGetValue(key, parent.GuessIndex(key, child), out value);
     }
 
     public BoltCursor Cursor() => new(_transaction, _root, RootId);

@@ -16,7 +16,7 @@ public sealed class BoltFinder(BoltBucket bucket)
     public bool TryGet(scoped ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value)
     {
         MoveTo(key);
-        return _leaf.TryGetValue(key, _parent, _child, out value);
+        return _leaf.TryGetValue(key, _parent.GuessIndex(key, _child), out value);
     }
 
     private void MoveTo(ReadOnlySpan<byte> key)

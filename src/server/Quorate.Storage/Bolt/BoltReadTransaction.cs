@@ -71,6 +71,9 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
 
     internal Page PageAt(ulong id) => Page.At(_database, _mapping, id, _meta.HighWater);
 
+    /// <summary>Prefetches the header of a page and its first elements.</summary>
+    internal void PrefetchPage(ulong id) => CpuCache.Prefetch(_mapping + ((long)id * _database.PageSize), 16 * Page.ElementSize);
+
     /// <summary>Calls a function with the id and the number of pages of each node that the tree reaches.</summary>
     /// <param name="leaves">
     /// For the first page of each leaf that is already checked, the number of pages that the leaf occupies; 0 for all other

@@ -143,15 +143,28 @@ internal readonly unsafe struct Page
     /// Looks a key up in a leaf. It reads as few keys as it can: they lie between the values, so each one misses the processor's
     /// cache.
     /// </summary>
-    /// <param name="parent">The branch above the leaf; it has no elements if the leaf is the root.</param>
-    /// <param name="child">The leaf's index in that branch.</param>
-    public bool TryGetValue(scoped ReadOnlySpan<byte> key, scoped in Page parent, int child, out ReadOnlySpan<byte> value)
+    /// <param name="guess">From <see cref="GuessIndex"/> of the branch above.</param>
+    public bool TryGetValue(scoped ReadOnlySpan<byte> key, ulong guess, out ReadOnlySpan<byte> value)
     {
-        // Revisions are consecutive until a compaction. So the distance from the leaf's first key is a good guess for the index.
-        ulong guess = parent.Count == 0 ? 0 : PrefixOf(key) - PrefixOf(parent.Key(child));
         (int index, bool exact) = guess < (ulong)Count && Key((int)guess).SequenceEqual(key) ? ((int)guess, true) : Find(key);
         value = exact ? Value(index) : default;
         return exact;
+    }
+
+    /// <summary>
+    /// Guesses the index of a key in a child of this branch. Revisions are consecutive until a compaction, so it is often their
+    /// distance from the child's first key.
+    /// </summary>
+    public ulong GuessIndex(ReadOnlySpan<byte> key, int child) => Count == 0 ? 0 : PrefixOf(key) - PrefixOf(Key(child));
+
+    /// <summary>Prefetches the key that <see cref="TryGetValue"/> reads first.</summary>
+    public void PrefetchKey(ulong guess)
+    {
+        if (Count > 0)
+        {
+            ReadOnlySpan<byte> key = Key(guess < (ulong)Count ? (int)guess : (Count - 1) / 2);
+            CpuCache.Prefetch(_start + End(key) - key.Length, key.Length);
+        }
     }
 
     /// <summary>Returns the index of the child that contains the key, if the tree has the key.</summary>
