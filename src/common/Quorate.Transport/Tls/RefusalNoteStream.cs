@@ -35,8 +35,9 @@ internal sealed class RefusalNoteStream(Stream connection) : Stream
         return Remember(buffer.Span[..count]);
     }
 
-    public override int Read(byte[] buffer, int offset, int count) =>
-        Remember(buffer.AsSpan(offset, connection.Read(buffer, offset, count)));
+    public override int Read(Span<byte> buffer) => Remember(buffer[..connection.Read(buffer)]);
+
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
     public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default) =>
         connection.WriteAsync(buffer, cancellationToken);

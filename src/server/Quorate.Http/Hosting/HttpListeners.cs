@@ -156,7 +156,7 @@ internal sealed class HttpListeners(BoundSockets sockets)
                 endpoint.Use(next => connection =>
                 {
                     connection.RemoteEndPoint = BoundSockets.Plain(connection.RemoteEndPoint);
-                    if (kind == ListenerKind.Peer)
+                    if (kind == ListenerKind.Peer || (side == SplitSide.Tls && takeHttp2 is not null))
                     {
                         DirectOutput.Install(connection);
                     }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Http.Callers;
 using Quorate.Http.Listening;
 
@@ -35,9 +36,7 @@ internal sealed class Http2Server(
     /// <summary>Handles a connection until it ends.</summary>
     public async Task RunAsync(ConnectionContext context)
     {
-        IByteChannel channel = context is SocketConnectionContext plain ? new SocketChannel(plain.Socket)
-            : new PipeChannel(context.Transport);
-        var connection = new Http2Connection(context, channel, this);
+        var connection = new Http2Connection(context, ChannelOf(context), this);
         _connections.TryAdd(connection, true);
         try
         {
@@ -48,4 +47,12 @@ internal sealed class Http2Server(
             _connections.TryRemove(connection, out _);
         }
     }
+
+    private static IByteChannel ChannelOf(ConnectionContext context) =>
+        (context, context.Features.Get<ISslStreamFeature>(), context.Features.Get<DirectOutput>()) switch
+        {
+            (SocketConnectionContext plain, _, _) => new SocketChannel(plain.Socket),
+            (_, { } tls, { } output) => new TlsChannel(tls.SslStream, output),
+            _ => new PipeChannel(context.Transport),
+        };
 }

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 
 namespace Quorate.Http.Http2;
 
-/// <summary>The byte stream of a connection that passes through another layer, such as TLS.</summary>
+/// <summary>The byte stream of a connection that offers only pipes.</summary>
 internal sealed class PipeChannel(IDuplexPipe pipe) : IByteChannel
 {
     public async ValueTask<int> ReceiveAsync(Memory<byte> buffer)

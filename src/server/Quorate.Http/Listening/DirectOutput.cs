@@ -20,10 +20,10 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
     private bool _isBroken;
 
     /// <summary>
-    /// Whether each flush completes at once. What the socket does not take then stays in the buffer, and the writer has to send
-    /// it with <see cref="TrySend"/>.
+    /// Whether flushes complete at once and send nothing. TLS flushes each record, and so several leave in one system call. The
+    /// writer sends them with <see cref="TrySend"/>, or with a flush after it has cleared this.
     /// </summary>
-    public bool NeverWaits { get; set; }
+    public bool IsCorked { get; set; }
 
     public override bool CanGetUnflushedBytes => true;
 
@@ -66,16 +66,21 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
         return true;
     }
 
-    public override Memory<byte> GetMemory(int sizeHint = 0)
+    /// <summary>Makes room for this many more bytes.</summary>
+    public void Reserve(int needed)
     {
-        int length = _end - _start, needed = Math.Max(sizeHint, 1);
+        int length = _end - _start;
         if (_buffer.Length - _end < needed)
         {
             byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(MinBuffer, length + Math.Max(length, needed)));
             _buffer.AsSpan(_start, length).CopyTo(larger);
             Replace(larger, length);
         }
+    }
 
+    public override Memory<byte> GetMemory(int sizeHint = 0)
+    {
+        Reserve(Math.Max(sizeHint, 1));
         return _buffer.AsMemory(_end);
     }
 
@@ -85,12 +90,12 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
 
     public override ValueTask<FlushResult> FlushAsync(CancellationToken cancellationToken = default)
     {
-        if (UnflushedBytes > 0)
+        if (UnflushedBytes > 0 && !IsCorked)
         {
             TrySend(TimeSpan.Zero);
         }
 
-        return UnflushedBytes == 0 || NeverWaits ? new(new FlushResult(false, _isBroken)) : SendRestAsync(cancellationToken);
+        return UnflushedBytes == 0 || IsCorked ? new(new FlushResult(false, _isBroken)) : SendRestAsync(cancellationToken);
     }
 
     /// <summary>Kestrel calls it when it stops a connection. A flush that waits then ends with the socket.</summary>

@@ -14,12 +14,34 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
     /// <summary>Marks a request whose connection is to be of this kind.</summary>
     public static readonly HttpRequestOptionsKey<bool> IsWanted = new(nameof(BlockingSocketStream));
 
+    private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(64 * 1024);
+    private ReadOnlyMemory<byte> _unread;
+
     /// <summary>Connects, and returns the kind of stream that the request asks for.</summary>
     public static async ValueTask<Stream> ConnectAsync(Dialer dialer, EndPoint target, HttpRequestMessage request,
         CancellationToken cancellation) => request.Options.TryGetValue(IsWanted, out _)
             ? new BlockingSocketStream(
                 await (dialer with { Attempt = AttemptAsync }).ConnectAsync(target, cancellation).ConfigureAwait(false))
             : await dialer.OpenAsync(target, cancellation).ConfigureAwait(false);
+
+    /// <summary>Reads ahead, because TLS first waits with an empty read and then asks for one record at a time.</summary>
+    public override int Read(Span<byte> buffer)
+    {
+        if (_unread.IsEmpty)
+        {
+            _unread = _buffer.AsMemory(0, base.Read(_buffer, 0, _buffer.Length));
+        }
+
+        int count = Math.Min(buffer.Length, _unread.Length);
+        _unread.Span[..count].CopyTo(buffer);
+        _unread = _unread[count..];
+        return count;
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
         new(BlockAsync(() => Read(buffer.Span), cancellationToken));

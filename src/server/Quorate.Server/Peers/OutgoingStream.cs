@@ -92,7 +92,7 @@ internal sealed class OutgoingStream : IDisposable
     {
         using CancellationTokenRegistration ending = aborted.Register(Dispose);
         (_writer, _output) = (writer, output);
-        output?.NeverWaits = true;
+        output?.IsCorked = true;
         try
         {
             await PeerThread.RunAsync("peer-writer", () => Run(time)).ConfigureAwait(false);
@@ -100,7 +100,7 @@ internal sealed class OutgoingStream : IDisposable
         finally
         {
             Dispose();
-            output?.NeverWaits = false;
+            output?.IsCorked = false;
         }
     }
 
@@ -246,6 +246,11 @@ internal sealed class OutgoingStream : IDisposable
             _sentBytes.Add(writer.UnflushedBytes);
             ValueTask<FlushResult> flushing = writer.FlushAsync();
             _flushing = flushing.IsCompleted ? null : flushing.AsTask();
+            if (_output is { UnflushedBytes: > 0 })
+            {
+                _output.TrySend(TimeSpan.Zero);
+            }
+
             if (_flushing is null && flushing.Result.IsCompleted)
             {
                 Dispose();
