@@ -97,7 +97,7 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
             _lastHead = null;
         }
 
-        return fits && _fields.TrueForAll(field => !field.Name.StartsWith(':') && RequestHead.IsRegular(field));
+        return fits && _fields.TrueForAll(field => field.IsRegular);
     }
 
     /// <summary>Starts a block. Returns the part of the HEADERS frame that belongs to it.</summary>

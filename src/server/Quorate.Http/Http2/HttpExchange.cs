@@ -251,7 +251,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     {
         foreach ((string name, StringValues values) in fields)
         {
-            if (RequestHead.IsOfConnection(name))
+            if (HeaderField.IsOfConnection(name))
             {
                 continue;
             }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using Quorate.Http.Callers;
 
@@ -9,14 +8,6 @@ internal sealed class RequestHead
 {
     /// <summary>The memory of a field in bytes, apart from its characters.</summary>
     private const int FieldOverhead = 32;
-
-    /// <summary>Headers that concern an HTTP/1.1 connection and are not allowed in HTTP/2 (RFC 9113 §8.2.2).</summary>
-    private static readonly string[] s_ofConnections =
-        ["connection", "proxy-connection", "keep-alive", "transfer-encoding", "upgrade"];
-
-    private static readonly SearchValues<char> s_invalidInNames = SearchValues.Create(
-        [.. Enumerable.Range(0, 256).Select(code => (char)code)
-            .Where(letter => letter is <= ' ' or ':' or (>= 'A' and <= 'Z') or >= '\x7f')]);
 
     private readonly HeaderField[] _fields;
 
@@ -36,11 +27,11 @@ internal sealed class RequestHead
             if (!field.Name.StartsWith(':'))
             {
                 isRegular = true;
-                IsValid &= IsRegular(field) && ReadBodyHeaders(field);
+                IsValid &= field.IsRegular && ReadBodyHeaders(field);
                 continue;
             }
 
-            IsValid &= !isRegular && HasValidValue(field) && field.Name switch
+            IsValid &= !isRegular && field.HasValidValue && field.Name switch
             {
                 ":method" => Set(ref method, field),
                 ":path" => Set(ref path, field),
@@ -115,16 +106,6 @@ internal sealed class RequestHead
 
         return null;
     }
-
-    /// <summary>Whether a field is allowed in headers and trailers (RFC 9113 §8.2).</summary>
-    public static bool IsRegular(HeaderField field) => field.Name.Length > 0 && !field.Name.AsSpan().ContainsAny(s_invalidInNames)
-        && HasValidValue(field) && !IsOfConnection(field.Name) && (field.Name != "te" || field.Value == "trailers");
-
-    /// <summary>Whether a field concerns an HTTP/1.1 connection, so that it is not allowed in HTTP/2.</summary>
-    public static bool IsOfConnection(string name) => s_ofConnections.Contains(name, StringComparer.OrdinalIgnoreCase);
-
-    private static bool HasValidValue(HeaderField field) => !field.Value.AsSpan().ContainsAny('\0', '\r', '\n')
-        && (field.Value.Length == 0 || (field.Value[0] is not (' ' or '\t') && field.Value[^1] is not (' ' or '\t')));
 
     private static bool Set(ref string? place, HeaderField field)
     {
