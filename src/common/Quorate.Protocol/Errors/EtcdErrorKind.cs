@@ -154,7 +154,7 @@ public enum EtcdErrorKind
     /// <summary>The leader changed during a linearizable read, or while the remaining time of a lease was read.</summary>
     LeaderChanged,
 
-    /// <summary>The version of the cluster is not yet known.</summary>
+    /// <summary>The version of the cluster is too old for the request, or not yet known.</summary>
     NotCapable,
 
     /// <summary>The server is shutting down.</summary>

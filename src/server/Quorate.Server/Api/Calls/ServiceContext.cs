@@ -106,11 +106,6 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>The same for a call by which operators inspect a member. A diverged member still serves those.</summary>
     internal void CheckInspection(ServerCallContext call, bool learnerMay = false)
     {
-        if (member.Cluster.Version is null)
-        {
-            throw AsOfVersion(EtcdErrors.NotCapable);
-        }
-
         if (member.IsLearner && !learnerMay)
         {
             throw AsOfVersion(EtcdErrors.NotSupportedForLearner);

@@ -225,6 +225,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         RunAsync(context, learnerMay: false, async () =>
     {
         await services.CheckAdminAsync(context).ConfigureAwait(false);
+        if (services.Member.Cluster.Version is null)
+        {
+            throw services.AsOfVersion(EtcdErrors.ClusterVersionNotFoundDuringDowngrade);
+        }
+
         switch (request.Action)
         {
             case DowngradeRequest.Types.DowngradeAction.Validate:
@@ -267,8 +272,6 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         }
 
         await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-
-        // The version is known: ServiceContext.CheckCall refuses every call before that.
         Version current = services.Member.Cluster.Version!;
         if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0)))
         {

@@ -27,14 +27,21 @@ public sealed class ClusterErrorTests
     private static readonly RangeRequest s_range = new() { Key = Bytes("a") };
 
     [Fact]
-    public void Requests_return_ErrNotCapable_until_the_cluster_version_is_known()
+    public void Only_downgrades_are_rejected_until_the_cluster_version_is_known()
     {
         var cluster = new VirtualCluster("a", "b", "c");
         cluster[1].CompatVersion = new Version(3, 5);
         cluster[0].Start();
         cluster[1].Start();
-        Check(cluster, [(9, "etcdserver: not capable", Call(cluster[0], Range, s_range))]);
-        Assert.Equal((14, "etcdserver: not capable"), cluster.Wait(Call(cluster[1], Range, s_range)));
+        const string Downgrade = "/v3/maintenance/downgrade", NotFound = "etcdserver: cluster version not found during downgrade";
+        Check(cluster,
+        [
+            (9, NotFound, Call(cluster[0], Downgrade, new DowngradeRequest { Version = "3.6" })),
+            (14, NotFound, Call(cluster[1], Downgrade, new DowngradeRequest { Version = "3.4" })),
+        ]);
+
+        Assert.Null(cluster[0].Running.Cluster.Version);
+        Assert.Equal(0, cluster.Wait(Call(cluster[0], Range, s_range)).Code);
     }
 
     [Fact]

@@ -80,7 +80,10 @@ internal static class ErrorRows
             ["etcdserver: watch canceled"]),
         (nameof(ClusterErrorTests.A_member_whose_applied_index_stays_far_behind_its_commit_index_rejects_writes),
             ["etcdserver: too many requests"]),
-        (nameof(ClusterErrorTests.Requests_return_ErrNotCapable_until_the_cluster_version_is_known), ["etcdserver: not capable"]),
+        (nameof(ClusterErrorTests.Only_downgrades_are_rejected_until_the_cluster_version_is_known),
+            ["etcdserver: cluster version not found during downgrade"]),
+        (nameof(ClusterErrorTests.Setting_a_pre_hashed_password_is_rejected_in_a_cluster_with_etcd_3_4_members),
+            ["etcdserver: not capable"]),
         (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones),
             ["etcdserver: rpc not supported for learner"]),
         (nameof(ClusterErrorTests.An_isolated_follower_rejects_requests_that_need_a_leader),
@@ -113,8 +116,7 @@ internal static class ErrorRows
     /// <summary>
     /// Errors that etcd's client library defines but a member never sends over gRPC. "Cluster ID mismatch" is sent only between
     /// peers, over HTTP. "Leader changed" is not sent because the member retries the read. A cancelled or expired call gets
-    /// gRPC's own error. "Cluster version not found" cannot occur: while the cluster version is unknown, every call fails with
-    /// "not capable".
+    /// gRPC's own error.
     /// </summary>
     public static readonly string[] Unsent =
     [
@@ -122,7 +124,6 @@ internal static class ErrorRows
         "etcdserver: leader changed",
         "etcdserver: request canceled",
         "etcdserver: context deadline exceeded",
-        "etcdserver: cluster version not found during downgrade",
     ];
 
     /// <summary>Fails if the calling test has not produced every error that <see cref="Tests"/> assigns to it.</summary>
