@@ -105,7 +105,7 @@ public interface IMember
 
     /// <summary>Proposes a request in the turns of a client's account, unless its call is cancelled first.</summary>
     internal ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
-        ProposeAsync(request, cancellation);
+        ProposeAsync(request, call?.CancellationToken ?? cancellation);
 
     /// <summary>Proposes a request, and reports the outcome to a callback instead of a task.</summary>
     void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation);
@@ -115,6 +115,13 @@ public interface IMember
     /// then linearizable.
     /// </summary>
     ValueTask ReadBarrierAsync(CancellationToken cancellation);
+
+    /// <summary>The same, but it also ends if a call is cancelled. It has the type of a proposal, and no result.</summary>
+    internal async ValueTask<object> BeginReadBarrier(ICall? call, CancellationToken cancellation)
+    {
+        await ReadBarrierAsync(call?.CancellationToken ?? cancellation).ConfigureAwait(false);
+        return this;
+    }
 
     /// <summary>Waits until the log is applied up to an index on this member.</summary>
     Task WaitAppliedAsync(ulong index, CancellationToken cancellation);

@@ -53,6 +53,8 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
     public bool IsCancelled => IsAborted || (timeout is not null && TimeLeft <= TimeSpan.Zero);
 
+    public bool RespondsQuickly { get; set; }
+
     /// <summary>Whether a write of the call was applied. A shortage of memory then loses only the response.</summary>
     public bool HasWritten { get; set; }
 

@@ -13,9 +13,6 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     : ObservedGrpcMethod(path, observer)
     where TRequest : class
 {
-    /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
-    protected const int SmallSize = 2048;
-
     private readonly RequestParser<TRequest> _parser = new(reader, observer, "error unmarshalling request");
 
     public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
@@ -38,11 +35,8 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         }
     }
 
-    /// <summary>Starts the handler.</summary>
-    protected virtual void Begin(TRequest request, GrpcCall call) => _ = RunAsync(request, call);
-
-    /// <summary>Handles the request and writes the response.</summary>
-    protected abstract ValueTask AnswerAsync(TRequest request, GrpcCall call);
+    /// <summary>Handles the request, writes the response, and ends the call. It never throws.</summary>
+    protected abstract Task RunAsync(TRequest request, GrpcCall call);
 
     /// <summary>
     /// Starts or refuses a call. Returns it if its request has to wait for admission or for a turn; otherwise null.
@@ -105,7 +99,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         call.Request = request;
         if (call.Span is null)
         {
-            Begin(request, call);
+            _ = RunAsync(request, call);
         }
         else
         {
@@ -115,19 +109,5 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
 
     // This method is separate because a lambda makes the compiler allocate an object at the start of its method. Most calls do
     // not get here, so they avoid that.
-    private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => Begin(request, call));
-
-    private async Task RunAsync(TRequest request, GrpcCall call)
-    {
-        try
-        {
-            call.ThrowIfCancelled();
-            await AnswerAsync(request, call).ConfigureAwait(false);
-            call.End(Status.DefaultSuccess);
-        }
-        catch (Exception error)
-        {
-            call.End(error);
-        }
-    }
+    private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => _ = RunAsync(request, call));
 }

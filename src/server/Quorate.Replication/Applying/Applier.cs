@@ -20,9 +20,6 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class Applier : Worker
 {
-    /// <summary>Up to this many quick requests are applied in less time than another thread takes to wake up.</summary>
-    private const int FewEntries = 16;
-
     /// <summary>From this cluster version on, no member proposes entries of the v2 API.</summary>
     private static readonly Version s_firstVersionWithoutV2 = new(3, 6);
 
@@ -132,8 +129,8 @@ internal sealed class Applier : Worker
     }
 
     protected override bool IsShort => !_compaction.HasWork && !_batches.MustCommit
-        && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> { Count: <= FewEntries } entries
-        && entries.All(IsQuick);
+        && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> entries
+        && QuickEntries.AreQuick(entries, _table);
 
     /// <summary>
     /// A received snapshot replaces the database, so it has to wait for a running commit. The committer wakes this loop
@@ -215,9 +212,6 @@ internal sealed class Applier : Worker
 
         Inbox.Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
     }
-
-    private bool IsQuick(Entry entry) => EntryPayload.TryReadId(entry.Data.Span, out ulong id, out _)
-        && _table.Find(id) is { IsQuick: true };
 
     private void Apply(IReadOnlyList<Entry> entries)
     {

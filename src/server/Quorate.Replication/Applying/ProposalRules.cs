@@ -69,13 +69,6 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         || (request.Txn is { } txn ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
             : stores.Auth.IsEnabled && HasOldMembers(Cluster));
 
-    /// <summary>
-    /// The same while auth is off. Up to 3.6, only the proposer checks the revisions of ranges; and before some patch releases,
-    /// puts in nested transactions are applied even if the quota is exceeded.
-    /// </summary>
-    public static bool MustCheck(IMember member, InternalRaftRequest request) =>
-        MayLackSpace(member.Options, member.Alarms, request) || (request.Txn is { } txn && MustCheck(member.Cluster, txn));
-
     private static bool MayLackSpace(MemberOptions options, IReadOnlyList<AlarmMember> alarms, InternalRaftRequest request) =>
         request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && (alarms.Count > 0 || options.Disk?.IsTight == true);
 
@@ -96,6 +89,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
     private IReadOnlyList<byte[]> KeysOf(long lease) => stores.Leases.Find(lease)?.Keys ?? [];
 
+    /// <summary>
+    /// Up to 3.6, only the proposer checks the revisions of ranges; and before some patch releases, puts in nested transactions
+    /// are applied even if the quota is exceeded.
+    /// </summary>
     private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasLimits(txn) || (HasOldMembers(cluster)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
             || operation.RequestDeleteRange is { RangeEnd.Span: [0] }));

@@ -114,7 +114,7 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
     /// <summary>Returns the error with which a read must end now; null if it may keep waiting.</summary>
     private Exception? FindError(PendingRead read)
     {
-        if (read.Cancellation.IsCancellationRequested)
+        if (read.IsCancelled)
         {
             return new OperationCanceledException(read.Cancellation);
         }

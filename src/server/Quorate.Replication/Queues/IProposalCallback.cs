@@ -2,7 +2,7 @@ using System.ComponentModel;
 
 namespace Quorate.Server.Replication;
 
-/// <summary>Receives the outcome of a proposal without a task: a call of the API saves one allocation this way.</summary>
+/// <summary>Receives the outcome of a proposal.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IProposalCallback
 {
@@ -11,10 +11,7 @@ public interface IProposalCallback
     /// </summary>
     bool IsCancelled => false;
 
-    /// <summary>
-    /// Called once: on the thread of the member's loop or of the applier if a few short answers are ready, otherwise on a pool
-    /// thread. It must not block.
-    /// </summary>
+    /// <summary>Called once, on any thread. It must not block.</summary>
     /// <param name="response">The answer; null with an error.</param>
     void Done(object? response, Exception? error);
 }

@@ -1,4 +1,5 @@
 using System.Threading.Tasks.Sources;
+using Quorate.Fairness;
 
 namespace Quorate.Replication.Queues;
 
@@ -19,6 +20,12 @@ internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
 
     /// <summary>Polled by the loop: a registration would cost more than the rest of the call.</summary>
     public required CancellationToken Cancellation { get; init; }
+
+    /// <summary>The call of a client that this belongs to; null if there is none.</summary>
+    public ICall? Call { get; init; }
+
+    /// <summary>Whether the caller has stopped waiting.</summary>
+    public bool IsCancelled => Cancellation.IsCancellationRequested || Call is { IsCancelled: true };
 
     public bool IsFinished => Volatile.Read(ref _isFinished) != 0;
 
@@ -43,18 +50,18 @@ internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
 
     protected object? Response => _response;
 
-    /// <summary>Runs the caller's continuation on this thread. Call it once, after <see cref="TryFinish"/>.</summary>
-    public void Release() => Complete(_error is null ? _response : null, _error);
+    protected bool HasFailed => _error is not null;
 
-    protected virtual void Complete(object? response, Exception? error)
+    /// <summary>Runs the caller's continuation on this thread. Call it once, after <see cref="TryFinish"/>.</summary>
+    public void Release()
     {
-        if (error is not null)
+        if (_error is not null)
         {
-            _source.SetException(error);
+            _source.SetException(_error);
         }
         else
         {
-            _source.SetResult(response!);
+            _source.SetResult(_response!);
         }
     }
 

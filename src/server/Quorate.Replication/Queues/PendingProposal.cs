@@ -1,27 +1,19 @@
 using Google.Protobuf;
-using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Raft;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Queues;
 
 /// <summary>A proposal that waits until this member has applied its entry.</summary>
 internal sealed class PendingProposal : PendingCall
 {
-    /// <summary>Requests and answers up to this size (bytes) take no noticeable time to copy.</summary>
+    /// <summary>Answers up to this size (bytes) take no noticeable time to copy.</summary>
     private const int Small = 4096;
 
     public required ulong Id { get; init; }
 
     /// <summary>Null for a configuration change, and for an entry that is not a v3 request.</summary>
     public InternalRaftRequest? Request { get; init; }
-
-    /// <summary>Receives the answer instead of the task, if set.</summary>
-    public IProposalCallback? Callback { get; init; }
-
-    /// <summary>The call of a client that the proposal belongs to; null if there is none.</summary>
-    public ICall? Call { get; init; }
 
     public ProposalKind Kind { get; init; }
 
@@ -33,10 +25,6 @@ internal sealed class PendingProposal : PendingCall
 
     /// <summary>How long applying it took; null unless it is <see cref="ProposalKind.OpenEnded"/> and applied.</summary>
     public TimeSpan? ApplyTime { get; set; }
-
-    /// <summary>Whether the caller has stopped waiting.</summary>
-    public bool IsCancelled =>
-        Cancellation.IsCancellationRequested || Call is { IsCancelled: true } || Callback is { IsCancelled: true };
 
     /// <summary>The data of the log entry.</summary>
     public required ReadOnlyMemory<byte> Data { get; init; }
@@ -55,29 +43,7 @@ internal sealed class PendingProposal : PendingCall
     /// <summary>Whether it can be committed only in <see cref="ProposedInTerm"/>, and the applier would notice that.</summary>
     public bool IsBoundToTerm { get; set; }
 
-    /// <summary>Whether applying it is quick: it is small and touches single keys only.</summary>
-    public bool IsQuick => Data.Length <= Small && Request switch
-    {
-        { Put: not null } => true,
-        { Txn: { } txn } => txn.Compare.All(compare => compare.RangeEnd.IsEmpty) && txn.Success.All(IsOfOneKey)
-            && txn.Failure.All(IsOfOneKey),
-        _ => false,
-    };
-
-    public override bool IsShort => Callback is not null && (Response is not IMessage answer || answer.CalculateSize() <= Small);
-
-    protected override void Complete(object? response, Exception? error)
-    {
-        if (Callback is null)
-        {
-            base.Complete(response, error);
-        }
-        else
-        {
-            Callback.Done(response, error);
-        }
-    }
-
-    private static bool IsOfOneKey(RequestOp operation) => operation
-        is { RequestPut: not null } or { RequestRange.RangeEnd.IsEmpty: true } or { RequestDeleteRange.RangeEnd.IsEmpty: true };
+    /// <summary>An error is not short, because it is thrown.</summary>
+    public override bool IsShort => Call is { RespondsQuickly: true } && !HasFailed
+        && (Response is not IMessage answer || answer.CalculateSize() <= Small);
 }

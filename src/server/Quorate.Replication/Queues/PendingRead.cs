@@ -7,7 +7,7 @@ internal sealed class PendingRead : PendingCall
     public TimeSpan? ApplyLimit { get; init; }
 
     /// <summary>If set, the read only asks whether this lease still exists, and waits for no entry but its revocation.</summary>
-    public long? OnlyLease { get; set; }
+    public long? OnlyLease { get; init; }
 
     /// <summary>Timestamp at which the index to wait for was known. Since then, the read waits only for the applier.</summary>
     public long? Confirmed { get; set; }

@@ -31,12 +31,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation, ICall? call = null) =>
         rules.MustCheck(request)
-            ? ProposeIfAllowedAsync(request, call, cancellation)
-            : Propose(request, call, null, cancellation);
+            ? ProposeIfAllowedAsync(request, call, call?.CancellationToken ?? cancellation)
+            : Propose(request, call, cancellation);
 
-    /// <param name="callback">If it is not null, it receives the outcome, and the result must not be used.</param>
-    public ValueTask<object> Propose(InternalRaftRequest request, ICall? call, IProposalCallback? callback,
-        CancellationToken cancellation) => Propose(request, null, 0, call, callback, cancellation);
+    /// <summary>Proposes without checking the <see cref="ProposalRules"/>.</summary>
+    public ValueTask<object> Propose(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
+        Propose(request, null, 0, call, cancellation);
 
     /// <summary>Proposes an entry of the member itself that is not a v3 request.</summary>
     public ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
@@ -61,7 +61,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         {
             ProposalKind kind = request.LeaseRevoke is null ? ProposalKind.Own : ProposalKind.Expiry;
             using IDisposable? space = await rules.ClaimSpaceAsync(request).ConfigureAwait(false);
-            object response = await Propose(request, kind, onlyInTerm, null, null, local.Ending).ConfigureAwait(false);
+            object response = await Propose(request, kind, onlyInTerm, null, local.Ending).ConfigureAwait(false);
             if (response is LeaseRevokeResponse revoked)
             {
                 local.LeaseExpired?.Invoke(request.LeaseRevoke!, revoked);
@@ -86,12 +86,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     {
         Exception? refusal = await rules.CheckAsync(request, reads.WaitAsync, cancellation).ConfigureAwait(false);
         using IDisposable? space = refusal is null ? await rules.ClaimSpaceAsync(request).ConfigureAwait(false) : throw refusal;
-        return await Propose(request, call, null, cancellation).ConfigureAwait(false);
+        return await Propose(request, call, cancellation).ConfigureAwait(false);
     }
 
     /// <param name="kind">Null to derive it from the request.</param>
     private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, ICall? call,
-        IProposalCallback? callback, CancellationToken cancellation)
+        CancellationToken cancellation)
     {
         // A member that is far behind would answer too late. A refusal lets the client try another one.
         bool hasPriority = _options.PriorityRequest && request.LeaseRevoke is not null;
@@ -132,7 +132,6 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             Kind = kind ?? EntryCost.KindOf(request, cost),
             OnlyInTerm = onlyInTerm,
             Call = call,
-            Callback = callback,
             Started = _time.GetTimestamp(),
             Cancellation = cancellation,
         });

@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Membership;
@@ -20,11 +21,15 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     private readonly Inbox _inbox = local.Inbox;
 
     /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>
-    public ValueTask WaitAsync(CancellationToken cancellation) => WaitAsync(null, null, cancellation);
+    public ValueTask WaitAsync(CancellationToken cancellation) => Enqueue(null, null, null, cancellation)?.Done ?? default;
+
+    /// <inheritdoc cref="Server.Replication.IMember.BeginReadBarrier"/>
+    public ValueTask<object> Begin(ICall? call, CancellationToken cancellation) =>
+        Enqueue(null, null, call, cancellation)?.Result ?? default;
 
     /// <summary>The same, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if applying takes over a second.</summary>
     public ValueTask WaitBrieflyAsync(long? onlyLease, CancellationToken cancellation) =>
-        WaitAsync(s_applyLimit, onlyLease, cancellation);
+        Enqueue(s_applyLimit, onlyLease, null, cancellation)?.Done ?? default;
 
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
 
@@ -34,11 +39,12 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     /// </summary>
     public Task CatchUpAsync(CancellationToken cancellation) => WaitAppliedAsync(_state.Committed, s_applyLimit, cancellation);
 
-    private ValueTask WaitAsync(TimeSpan? applyLimit, long? onlyLease, CancellationToken cancellation)
+    /// <summary>Returns null if the local state can be read at once.</summary>
+    private PendingRead? Enqueue(TimeSpan? applyLimit, long? onlyLease, ICall? call, CancellationToken cancellation)
     {
         if (_state.CanReadLocally)
         {
-            return ValueTask.CompletedTask;
+            return null;
         }
 
         if (_lifetime.IsLeaving)
@@ -51,12 +57,18 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
             throw EtcdErrors.NoLeader.With(reason);
         }
 
-        var read = new PendingRead { Started = _time.GetTimestamp(), Cancellation = cancellation, ApplyLimit = applyLimit };
-        read.OnlyLease = onlyLease;
+        var read = new PendingRead
+        {
+            Started = _time.GetTimestamp(),
+            Call = call,
+            Cancellation = cancellation,
+            ApplyLimit = applyLimit,
+            OnlyLease = onlyLease,
+        };
         batcher.Add(read);
         _inbox.Wake();
         _lifetime.FailIfEnded(read);
-        return read.Done;
+        return read;
     }
 
     private Task WaitAppliedAsync(ulong index, TimeSpan? limit, CancellationToken cancellation)

@@ -205,13 +205,18 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation) =>
         _proposer.ProposeAsync(request, cancellation);
 
-    public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation) =>
-        _ = _proposer.Propose(request, proposer as ICall, proposer, cancellation);
+    public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation)
+    {
+        var call = new CallbackProposal(proposer);
+        _ = call.ReportAsync(_proposer.Propose(request, call, cancellation));
+    }
 
     ValueTask<object> IMember.ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
         _proposer.ProposeAsync(request, cancellation, call);
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellation) => _reads.WaitAsync(cancellation);
+
+    ValueTask<object> IMember.BeginReadBarrier(ICall? call, CancellationToken cancellation) => _reads.Begin(call, cancellation);
 
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => _reads.WaitAppliedAsync(index, cancellation);
 

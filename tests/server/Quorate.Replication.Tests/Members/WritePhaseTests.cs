@@ -12,24 +12,16 @@ public sealed class WritePhaseTests
     private readonly VirtualCluster _cluster = VirtualCluster.Started("a", "b", "c");
 
     [Theory]
-    [InlineData(true, true, "applier")]
-    [InlineData(true, false, "log-writer")]
-    [InlineData(false, true, "log-writer")]
-    [InlineData(false, false, "applier")]
-    public void A_write_reports_each_phase_when_it_reaches_it(bool atLeader, bool hasCallback, string slowLoop)
+    [InlineData(true, "applier")]
+    [InlineData(true, "log-writer")]
+    [InlineData(false, "log-writer")]
+    [InlineData(false, "applier")]
+    public void A_write_reports_each_phase_when_it_reaches_it(bool atLeader, string slowLoop)
     {
         _cluster.Settle();
         VirtualMember machine = _cluster.Machines.First(each => each.Running.IsLeader == atLeader);
         var call = new Call();
-        var put = new InternalRaftRequest { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k") } };
-        if (hasCallback)
-        {
-            ((IMember)machine.Running).Propose(put, call, CancellationToken.None);
-        }
-        else
-        {
-            _ = ((IMember)machine.Running).ProposeAsync(put, call, CancellationToken.None).AsTask();
-        }
+        _ = ((IMember)machine.Running).ProposeAsync(Put(), call, CancellationToken.None).AsTask();
 
         Assert.Empty(call.Phases);
         _cluster.Machines.ForEach(each => each.MayRun = loop => loop != "log-writer");
@@ -48,6 +40,34 @@ public sealed class WritePhaseTests
         Assert.InRange(call.Times[WritePhase.Committed], call.Times[WritePhase.Proposed], settled);
     }
 
+    [Theory]
+    [InlineData(false, typeof(PutResponse))]
+    [InlineData(true, typeof(OperationCanceledException))]
+    public void A_callback_receives_the_outcome_of_its_write(bool isCancelled, Type expected)
+    {
+        var call = new Call { IsCancelled = isCancelled };
+        _cluster[0].Running.Propose(Put(), call, CancellationToken.None);
+
+        _cluster.Until(() => call.Outcome is not null);
+        Assert.IsType(expected, call.Outcome);
+    }
+
+    [Fact]
+    public void A_read_without_a_quorum_ends_when_its_call_is_cancelled()
+    {
+        var call = new Call();
+        _cluster[0].IsConnected = false;
+        Task read = ((IMember)_cluster[0].Running).BeginReadBarrier(call, CancellationToken.None).AsTask();
+        _cluster.Settle();
+        Assert.False(read.IsCompleted);
+
+        call.IsCancelled = true;
+        _cluster.RunFor(2 * _cluster[0].Running.Options.HeartbeatInterval);
+        Assert.True(read.IsCanceled);
+    }
+
+    private static InternalRaftRequest Put() => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k") } };
+
     private sealed class Call : ICall, IProposalCallback
     {
         public OrderedDictionary<WritePhase, long> Times { get; } = [];
@@ -56,10 +76,12 @@ public sealed class WritePhaseTests
 
         public Account Account { get; } = new Accounts().Create();
 
-        public bool IsCancelled => false;
+        public bool IsCancelled { get; set; }
+
+        public object? Outcome { get; private set; }
 
         public void Reached(WritePhase phase, long timestamp) => Times[phase] = timestamp;
 
-        public void Done(object? response, Exception? error) => Assert.Contains(WritePhase.Applied, Phases);
+        public void Done(object? response, Exception? error) => Outcome = response ?? error;
     }
 }

@@ -27,7 +27,8 @@ internal static class CallMetadata
     /// <summary>Returns the caller's token without its scheme; null if there is none.</summary>
     public static string? TokenOf(ServerCallContext call)
     {
-        string? token = ValueOf(call, "token") ?? ValueOf(call, "authorization");
+        string? token = call is GrpcCall { Stream.Head.Token: null } ? null
+            : ValueOf(call, "token") ?? ValueOf(call, "authorization");
         return token is null ? null : WithoutScheme(token);
     }
 

@@ -133,7 +133,11 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     {
         // This comes first, because the member may not even have applied the entry that turned authentication on.
         string? token = CallMetadata.TokenOf(call);
-        await member.CatchUpWithLoginAsync(token, call.CancellationToken).ConfigureAwait(false);
+        if (member.MayLackLogin(token))
+        {
+            await member.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        }
+
         if (!member.Auth.IsEnabled)
         {
             return null;
@@ -200,23 +204,34 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     /// <summary>Completes when a read of the local state is linearizable. Counts failures.</summary>
-    public ValueTask ReadBarrierAsync(CancellationToken cancellation)
+    public async ValueTask ReadBarrierAsync(CancellationToken cancellation)
     {
-        ValueTask barrier = member.ReadBarrierAsync(cancellation);
-        return barrier.IsCompletedSuccessfully ? barrier : CountAsync(barrier);
-
-        async ValueTask CountAsync(ValueTask waiting)
+        try
         {
-            try
-            {
-                await waiting.ConfigureAwait(false);
-            }
-            catch (EtcdException error)
-            {
-                MemberMetrics metrics = member.Options.Metrics;
-                (error.Kind == EtcdErrorKind.TimedOut ? metrics.SlowReads : metrics.FailedReads).Add();
-                throw;
-            }
+            await member.ReadBarrierAsync(cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException error)
+        {
+            CountFailedRead(error);
+            throw;
+        }
+    }
+
+    /// <summary>The same in two parts. Once the result is complete, pass it to <see cref="EndReadBarrier"/>.</summary>
+    internal ValueTask<object> BeginReadBarrier(ServerCallContext call) =>
+        member.BeginReadBarrier(call as ClientCall, UnpolledTokenOf(call));
+
+    /// <summary>Throws if a completed barrier has failed.</summary>
+    internal void EndReadBarrier(ValueTask<object> completed)
+    {
+        try
+        {
+            _ = completed.Result;
+        }
+        catch (EtcdException error)
+        {
+            CountFailedRead(error);
+            throw;
         }
     }
 
@@ -250,23 +265,18 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     /// <summary>Proposes a request in the turns of its call's account. If the call ends first, it is never proposed.</summary>
     internal ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call)
-        where T : class => ProposeAsync<T>(request, caller, call as ICall, call.CancellationToken);
+        where T : class => ProposeAsync<T>(request, caller, call as ClientCall, UnpolledTokenOf(call));
 
-    private async ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ICall? call,
-        CancellationToken cancellation)
-        where T : class
+    /// <summary>The same in two parts. Once the result is complete, pass it to <see cref="EndProposal"/>.</summary>
+    internal ValueTask<object> BeginProposal(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call) =>
+        BeginProposal(request, caller, call as ClientCall, UnpolledTokenOf(call));
+
+    /// <summary>Records the outcome of a completed proposal, and returns its response or throws its error.</summary>
+    internal object EndProposal(InternalRaftRequest request, long start, ValueTask<object> completed, ServerCallContext? call)
     {
-        if (caller is not null)
-        {
-            request.Header = new RequestHeader { Username = caller.Username, AuthRevision = caller.Revision };
-        }
-
-        long start = Stopwatch.GetTimestamp();
         try
         {
-            RequestSpans.Mark("Send raft proposal");
-            (call as ClientCall)?.NoteProposal(request);
-            var response = (T)await Limits.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
+            object response = completed.Result;
             (call as ClientCall)?.NoteApplied(response);
             RequestSpans.Mark("Receive raft result");
             CountProposal(request, start, null);
@@ -311,6 +321,51 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
+
+    /// <summary>The member polls a <see cref="ClientCall"/> instead, whose token would need a timer for its deadline.</summary>
+    private static CancellationToken UnpolledTokenOf(ServerCallContext call) =>
+        call is ClientCall ? CancellationToken.None : call.CancellationToken;
+
+    private async ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ClientCall? call,
+        CancellationToken cancellation)
+    {
+        long start = Stopwatch.GetTimestamp();
+        ValueTask<object> outcome = BeginProposal(request, caller, call, cancellation);
+        try
+        {
+            outcome = new(await outcome.ConfigureAwait(false));
+        }
+        catch (Exception error)
+        {
+            CountProposal(request, start, error);
+            throw;
+        }
+
+        return (T)EndProposal(request, start, outcome, call);
+    }
+
+    private ValueTask<object> BeginProposal(InternalRaftRequest request, AuthInfo? caller, ClientCall? call,
+        CancellationToken cancellation)
+    {
+        if (caller is not null)
+        {
+            request.Header = new RequestHeader { Username = caller.Username, AuthRevision = caller.Revision };
+        }
+
+        try
+        {
+            RequestSpans.Mark("Send raft proposal");
+            call?.NoteProposal(request);
+            return Limits.ProposeAsync(request, call, cancellation);
+        }
+        catch (EtcdException refusal)
+        {
+            return ValueTask.FromException<object>(refusal);
+        }
+    }
+
+    private void CountFailedRead(EtcdException error) =>
+        (error.Kind == EtcdErrorKind.TimedOut ? member.Options.Metrics.SlowReads : member.Options.Metrics.FailedReads).Add();
 
     private static int MaxReceiveBytesOf(IMember member) => member.Options.MaxRequestBytes + (512 * 1024);
 

@@ -24,7 +24,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         TRequest request = await ReadRequestAsync(http, call, limits);
         try
         {
-            object result = await service.AnswerAsync(request, call);
+            object result = await await service.Begin(request, call);
             using var lazy = result as LazyResponse;
             if (lazy is null)
             {

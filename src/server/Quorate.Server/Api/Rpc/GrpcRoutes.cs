@@ -25,13 +25,11 @@ internal static class GrpcRoutes
         var table = new GrpcMethodTable(method =>
             services.Offers(method) ? observers[method.FullName] = new MemberCallObserver(method, metrics, context) : null);
         services.Bind(table);
-        table.Replace(new KvRangeMethod(Range, services.Kv, observers[Range]));
-        table.Replace(new KvWriteMethod<PutRequest>(
-            Put, PutRequest.Parser.ParseFrom, services.Kv.Put, observers[Put], context));
-        table.Replace(new KvWriteMethod<DeleteRangeRequest>(
-            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv.DeleteRange, observers[DeleteRange], context));
-        table.Replace(new KvWriteMethod<TxnRequest>(
-            Txn, TxnRequest.Parser.ParseFrom, services.Kv.Txn, observers[Txn], context));
+        table.Replace(new KvMethod<RangeRequest>(Range, RangeRequest.Parser.ParseFrom, services.Kv, observers[Range]));
+        table.Replace(new KvMethod<PutRequest>(Put, PutRequest.Parser.ParseFrom, services.Kv, observers[Put]));
+        table.Replace(new KvMethod<DeleteRangeRequest>(
+            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv, observers[DeleteRange]));
+        table.Replace(new KvMethod<TxnRequest>(Txn, TxnRequest.Parser.ParseFrom, services.Kv, observers[Txn]));
         table.Replace(new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
             KeepAlive, LeaseKeepAliveRequest.Parser.ParseFrom, services.Leases.LeaseKeepAlive,
             response => response.CalculateSize(), (response, memory) => response.WriteTo(memory.Span), observers[KeepAlive]));

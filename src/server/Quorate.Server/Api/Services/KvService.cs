@@ -4,7 +4,6 @@ using Quorate.Auth;
 using Quorate.Http.Callers;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Replication;
 using Quorate.Replication.Applying;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Replication;
@@ -37,7 +36,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             throw new RpcException(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
         }
 
-        using LazyResponse response = await ReadAsync(request, context, mayLearn: false).ConfigureAwait(false);
+        using var response = (LazyResponse)await await BeginRange(request, context, mayLearn: false);
         using var client = new SlowClient(context.CancellationToken);
         response.Read.Failed += client.End;
         (context as ClientCall)?.Progressed += response.Read.Touch;
@@ -45,44 +44,22 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         await client.SendAsync(chunks.SendAsync(responseStream, isWhole: request.Limit < 0, client.Token)).ConfigureAwait(false);
     }
 
-    /// <summary>
-    /// Handles a range, a put, a deletion or a transaction. The result is that of a <see cref="WriteHandler{T}"/>.
-    /// </summary>
-    public async Task<object> AnswerAsync(object request, ServerCallContext context) => request switch
+    /// <summary>Checks a range, a put, a deletion or a transaction, and starts what it needs of the cluster.</summary>
+    public PendingAnswer Begin(object request, ServerCallContext context) => request switch
     {
-        RangeRequest range => await ReadAsync(range, context).ConfigureAwait(false),
-        PutRequest put => await Put(put, context, callback: null)!.ConfigureAwait(false),
-        TxnRequest txn => await Txn(txn, context, callback: null)!.ConfigureAwait(false),
-        _ => await DeleteRange((DeleteRangeRequest)request, context, callback: null)!.ConfigureAwait(false),
+        RangeRequest range => BeginRange(range, context, mayLearn: true),
+        PutRequest put => BeginPut(put, context),
+        TxnRequest txn => BeginTxn(txn, context),
+        _ => BeginDelete((DeleteRangeRequest)request, context),
     };
 
-    /// <inheritdoc cref="WriteHandler{TRequest}"/>
-    public Task<object>? Put(PutRequest request, ServerCallContext context, WriteCallback? callback)
+    /// <summary>Returns a message, or a planned <see cref="LazyResponse"/>, which the caller must dispose.</summary>
+    public ValueTask<object> FinishAsync(in PendingAnswer pending) => pending.Request switch
     {
-        services.CheckCall(context);
-        services.CheckQuota(Quota.CostOf(request));
-        RequestValidation.Check(request);
-        return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context, callback);
-    }
-
-    /// <inheritdoc cref="WriteHandler{TRequest}"/>
-    public Task<object>? DeleteRange(DeleteRangeRequest request, ServerCallContext context, WriteCallback? callback)
-    {
-        services.CheckCall(context);
-        RequestValidation.Check(request);
-        return Propose(new InternalRaftRequest { DeleteRange = request, AcceptsLazyResponse = true }, context, callback);
-    }
-
-    /// <inheritdoc cref="WriteHandler{TRequest}"/>
-    public Task<object>? Txn(TxnRequest request, ServerCallContext context, WriteCallback? callback)
-    {
-        services.CheckCall(context);
-        services.CheckQuota(Quota.CostOf(request));
-        RequestValidation.Check(request, services.Options.MaxTxnOperations);
-        return RequestValidation.IsReadOnly(request)
-            ? ReadTxnAsync(request, context)
-            : Propose(new InternalRaftRequest { Txn = request, AcceptsLazyResponse = true }, context, callback);
-    }
+        InternalRaftRequest proposal => FinishWriteAsync(proposal, pending),
+        RangeRequest range => ReadAsync(range, pending),
+        _ => ReadTxnAsync((TxnRequest)pending.Request, pending),
+    };
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
@@ -96,18 +73,63 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return response;
     }
 
-    /// <summary>Checks the caller's permissions and plans the response to a range. The caller disposes it.</summary>
-    public async ValueTask<LazyResponse> ReadAsync(RangeRequest request, ServerCallContext context, bool mayLearn = true)
+    private PendingAnswer BeginPut(PutRequest request, ServerCallContext context)
+    {
+        services.CheckCall(context);
+        services.CheckQuota(Quota.CostOf(request));
+        RequestValidation.Check(request);
+        return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context);
+    }
+
+    private PendingAnswer BeginDelete(DeleteRangeRequest request, ServerCallContext context)
+    {
+        services.CheckCall(context);
+        RequestValidation.Check(request);
+        return Propose(new InternalRaftRequest { DeleteRange = request, AcceptsLazyResponse = true }, context);
+    }
+
+    private PendingAnswer BeginTxn(TxnRequest request, ServerCallContext context)
+    {
+        services.CheckCall(context);
+        services.CheckQuota(Quota.CostOf(request));
+        RequestValidation.Check(request, services.Options.MaxTxnOperations);
+        return RequestValidation.IsReadOnly(request)
+            ? AskReadIndex(request, RequestValidation.IsSerializable(request), context)
+            : Propose(new InternalRaftRequest { Txn = request, AcceptsLazyResponse = true }, context);
+    }
+
+    private PendingAnswer BeginRange(RangeRequest request, ServerCallContext context, bool mayLearn)
     {
         services.CheckCall(context, learnerMay: mayLearn && request.Serializable);
         RequestValidation.Check(request);
-        long start = Stopwatch.GetTimestamp(), readStart = 0;
+        return AskReadIndex(request, request.Serializable, context);
+    }
+
+    private PendingAnswer AskReadIndex(object request, bool isSerializable, ServerCallContext context) =>
+        new(this, request, context, Stopwatch.GetTimestamp(), isSerializable ? default : services.BeginReadBarrier(context));
+
+    private PendingAnswer Propose(InternalRaftRequest proposal, ServerCallContext context)
+    {
+        ValueTask<AuthInfo?> caller = services.CallerAsync(context);
+        return new(this, proposal, context, Stopwatch.GetTimestamp(), caller.IsCompleted
+            ? services.BeginProposal(proposal, caller.Result, context)
+            : ProposeAsync(proposal, caller, context));
+    }
+
+    private async ValueTask<object> ProposeAsync(InternalRaftRequest proposal, ValueTask<AuthInfo?> caller,
+        ServerCallContext context) =>
+        await services.BeginProposal(proposal, await caller.ConfigureAwait(false), context).ConfigureAwait(false);
+
+    /// <summary>Checks the caller's permissions and plans the response to a range.</summary>
+    private async ValueTask<object> ReadAsync(RangeRequest request, PendingAnswer pending)
+    {
+        long start = pending.Start, readStart = 0;
         try
         {
-            AuthInfo? caller = await ReaderAsync(request.Serializable, context).ConfigureAwait(false);
+            AuthInfo? caller = await ReaderAsync(request.Serializable, pending).ConfigureAwait(false);
             services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
             readStart = Stopwatch.GetTimestamp();
-            LazyResponse response = await services.PlanAsync(BeginRead(caller, request), context).ConfigureAwait(false);
+            LazyResponse response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
             Observe(request, response, readStart);
             services.Times.Ranges.ObserveSince(start);
             return response;
@@ -125,64 +147,42 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>
-    /// Waits until the member may serve a read, and only then identifies the caller. In the other order, any change of users or
-    /// roles during the wait would make the read fail.
+    /// Identifies the caller of a read after its barrier. In the other order, any change of users or roles during the wait would
+    /// make the read fail.
     /// </summary>
-    private async ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, ServerCallContext context)
+    private ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, in PendingAnswer pending)
     {
-        if (!isSerializable)
-        {
-            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-        }
-        else if (!services.Member.Auth.IsEnabled)
-        {
-            // The read may be stale, so it must not need a quorum for a token that is left over, for example from a restore.
-            return null;
-        }
+        services.EndReadBarrier(pending.Consensus);
 
-        return await services.CallerAsync(context).ConfigureAwait(false);
+        // A read that may be stale must not need a quorum for a token that is left over, for example from a restore.
+        return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
     }
 
-    /// <summary>Proposes a checked write. Returns null if the callback will receive the outcome.</summary>
-    private Task<object>? Propose(InternalRaftRequest proposal, ServerCallContext context, WriteCallback? callback)
+    private ValueTask<object> FinishWriteAsync(InternalRaftRequest proposal, in PendingAnswer pending)
     {
-        if (callback is null || MayWaitBeforeProposing(proposal, context))
-        {
-            return ProposeAsync(proposal, context);
-        }
-
-        callback.Propose(proposal);
-        return null;
-    }
-
-    /// <summary>Authenticating the caller, and checking limits and the <see cref="ProposalRules"/>, may all wait.</summary>
-    private bool MayWaitBeforeProposing(InternalRaftRequest proposal, ServerCallContext context) =>
-        services.Member.Auth.IsEnabled || services.Limits.Exist || services.Member.MayLackLogin(CallMetadata.TokenOf(context))
-            || ProposalRules.MustCheck(services.Member, proposal);
-
-    private async Task<object> ProposeAsync(InternalRaftRequest proposal, ServerCallContext context)
-    {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        object response = await services.ProposeAsync<object>(proposal, caller, context).ConfigureAwait(false);
+        object response = services.EndProposal(proposal, pending.Start, pending.Consensus, pending.Context);
         if (response is LazyResponse lazy)
         {
-            return await services.PlanAsync(lazy, context).ConfigureAwait(false);
+            return PlanAsync(lazy, pending.Context);
         }
 
         services.FillHeader((Google.Protobuf.IMessage)response);
-        return response;
+        return new(response);
     }
 
-    private async Task<object> ReadTxnAsync(TxnRequest request, ServerCallContext context)
+    private async ValueTask<object> PlanAsync(LazyResponse response, ServerCallContext context) =>
+        await services.PlanAsync(response, context).ConfigureAwait(false);
+
+    private async ValueTask<object> ReadTxnAsync(TxnRequest request, PendingAnswer pending)
     {
-        long start = Stopwatch.GetTimestamp(), readStart;
+        long start = pending.Start, readStart;
         LazyResponse response;
         try
         {
-            AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), context).ConfigureAwait(false);
+            AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), pending).ConfigureAwait(false);
             services.Member.Auth.CheckTxn(caller, request, static _ => []);
             readStart = Stopwatch.GetTimestamp();
-            response = await services.PlanAsync(BeginRead(caller, request), context).ConfigureAwait(false);
+            response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
         }
         catch
         {

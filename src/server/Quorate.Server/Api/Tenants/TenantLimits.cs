@@ -34,16 +34,13 @@ internal sealed class TenantLimits
         Load();
     }
 
-    /// <summary>Whether any limit exists. If so, writes must go through <see cref="ProposeAsync"/>.</summary>
-    public bool Exist => _table is not null;
-
     /// <summary>All limits: those of users, then those of prefixes.</summary>
     public IReadOnlyList<ActiveLimit> All => _table?.All ?? [];
 
     /// <summary>Proposes a request, but throws if it would exceed a limit.</summary>
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
         _table?.LimitsOf(request) is { } limits
-            ? ProposeWithinAsync(request, limits, call, cancellation)
+            ? ProposeWithinAsync(request, limits, call, call?.CancellationToken ?? cancellation)
             : _member.ProposeAsync(request, call, cancellation);
 
     /// <summary>Like <see cref="WatchStream.Create"/>, but throws if the user may have no more watchers.</summary>

@@ -1,0 +1,27 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+
+namespace Quorate.Server.Api.Services;
+
+/// <summary>
+/// A KV request that waits for the cluster: a write for its entry to be applied, or a read for its read index. Awaiting it
+/// returns the rest of the work, which seldom waits again. So only the outermost method of a call is suspended; suspending every
+/// layer would add a quarter to the cost of a put on a single member.
+/// </summary>
+/// <param name="Request">A read, or the proposal of a write.</param>
+/// <param name="Start">A <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
+internal readonly record struct PendingAnswer(KvService Service, object Request, ServerCallContext Context, long Start,
+    ValueTask<object> Consensus) : ICriticalNotifyCompletion
+{
+    public bool IsCompleted => Consensus.IsCompleted;
+
+    public PendingAnswer GetAwaiter() => this;
+
+    public void OnCompleted(Action continuation) => Consensus.ConfigureAwait(false).GetAwaiter().OnCompleted(continuation);
+
+    public void UnsafeOnCompleted(Action continuation) =>
+        Consensus.ConfigureAwait(false).GetAwaiter().UnsafeOnCompleted(continuation);
+
+    /// <inheritdoc cref="KvService.FinishAsync"/>
+    public ConfiguredValueTaskAwaitable<object> GetResult() => Service.FinishAsync(this).ConfigureAwait(false);
+}
