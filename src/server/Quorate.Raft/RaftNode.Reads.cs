@@ -30,13 +30,15 @@ public sealed partial class RaftNode
             return;
         }
 
+        bool confirms = _options.ConfirmsOwnReads && request.From == 0;
         Send(new Message
         {
             Type = MessageType.ReadIndex,
             To = _leader,
             From = request.From,
             Entries = request.Entries,
-            LogTerm = _options.ConfirmsOwnReads && request.From == 0 ? _term : 0,
+            LogTerm = confirms ? _term : 0,
+            Commit = confirms ? _log.Committed : 0,
         });
     }
 
@@ -76,6 +78,13 @@ public sealed partial class RaftNode
         if (IsConfirmedOnArrival(request))
         {
             AnswerRead(request, _log.Committed);
+            if (request.LogTerm != 0 && request.Commit < _log.Committed && request.From != Id
+                && _progress.TryGetValue(request.From, out Progress? behind))
+            {
+                // If an append to the follower was lost, its read would otherwise wait for the next periodic heartbeat.
+                SendHeartbeat(request.From, behind, ReadContext());
+            }
+
             return;
         }
 

@@ -334,17 +334,18 @@ public sealed partial class RaftNode
         ReadOnlyMemory<byte> context = ReadContext();
         foreach ((ulong member, Progress progress) in _others)
         {
-            // The receiver commits up to this index without comparing logs, so it must not exceed what the member is known to
-            // have.
-            Send(new Message
-            {
-                Type = MessageType.Heartbeat,
-                To = member,
-                Commit = IsPlanted(Bug.HeartbeatCommitsAnything) ? _log.Committed : Math.Min(progress.Match, _log.Settled),
-                Context = context,
-            });
+            SendHeartbeat(member, progress, context);
         }
     }
+
+    /// <summary>The receiver commits without comparing logs, so the index must not exceed what it is known to have.</summary>
+    private void SendHeartbeat(ulong member, Progress progress, ReadOnlyMemory<byte> context) => Send(new Message
+    {
+        Type = MessageType.Heartbeat,
+        To = member,
+        Commit = IsPlanted(Bug.HeartbeatCommitsAnything) ? _log.Committed : Math.Min(progress.Match, _log.Settled),
+        Context = context,
+    });
 
     private void HandleHeartbeat(Message message)
     {
