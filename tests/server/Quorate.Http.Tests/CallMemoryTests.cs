@@ -325,6 +325,26 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal((0, true), (Budget.Used, Budget.Shortages > 0));
     }
 
+    [Theory]
+    [InlineData(400 << 10, 15 << 10)]
+    [InlineData(256 << 20, 63 << 10)]
+    public async Task A_connection_buffers_less_of_a_response_if_its_share_of_the_budget_is_small(int budget, int buffered)
+    {
+        Accounts = new Accounts(budget);
+        await BeginAsync();
+        await CallAsync(1, Get, new RangeRequest { Limit = 100_000 });
+
+        // The first frame that is not full marks the end of the buffer.
+        int received = 0;
+        do
+        {
+            received += (await NextAsync(FrameType.Data)).Payload.Length;
+        }
+        while (received % Http2Frame.MaxPayload == 0);
+
+        Assert.InRange(received, buffered - 500, buffered);
+    }
+
     [Fact]
     public async Task A_connection_with_200_KB_of_unsent_responses_stays_open_when_the_memory_budget_is_exhausted()
     {

@@ -167,8 +167,8 @@ internal sealed class FrameSender
                 OutputBuffer.Return(bytes.Array!);
             }
         }
-        catch (Exception error)
-            when (error is IOException or SocketException or OperationCanceledException or InvalidOperationException)
+        catch (Exception error) when (error is IOException or SocketException or OperationCanceledException
+            or InvalidOperationException or OutOfMemoryException)
         {
             Break();
         }

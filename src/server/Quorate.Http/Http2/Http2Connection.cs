@@ -42,7 +42,7 @@ internal sealed class Http2Connection
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
         _streams = new StreamTable(server, _writer);
-        _scheduler = new ResponseScheduler(_writer, _streams);
+        _scheduler = new ResponseScheduler(_writer, _streams, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
         _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget, share);

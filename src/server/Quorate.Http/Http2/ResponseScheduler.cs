@@ -1,3 +1,5 @@
+using System.Numerics;
+
 namespace Quorate.Http.Http2;
 
 /// <summary>
@@ -5,16 +7,20 @@ namespace Quorate.Http.Http2;
 /// turn. So no response blocks another, and a response whose client reads slowly uses no buffer. The caller must hold the
 /// connection's lock.
 /// </summary>
-internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams)
+/// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
+internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams, long share)
 {
     /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
     public const int DefaultWindow = 65_535;
 
-    /// <summary>The size of the output buffer in bytes at which large responses wait.</summary>
-    private const int MaxUnsent = 64 * 1024;
+    /// <summary>Room for the headers of frames and TLS records in bytes. Without it, the pooled buffers would double.</summary>
+    private const int Overhead = 1024;
 
     /// <summary>The size of the output buffer in bytes at which small responses wait too.</summary>
     private const int MaxUnsentSmall = 256 * 1024;
+
+    /// <summary>The size of the output buffer in bytes at which large responses wait.</summary>
+    private readonly int _maxUnsent = (1 << BitOperations.Log2((ulong)Math.Clamp(share, 16 << 10, 64 << 10))) - Overhead;
 
     /// <summary>Streams that have something to send and an open window. They take turns, one piece at a time.</summary>
     private readonly Queue<Http2Stream> _ready = [];
@@ -24,7 +30,7 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams)
     public uint InitialWindow { get; private set; } = DefaultWindow;
 
     /// <summary>Whether the output buffer takes more of a stream of responses.</summary>
-    public bool HasRoom => writer.Length < MaxUnsent;
+    public bool HasRoom => writer.Length < _maxUnsent;
 
     /// <summary>Whether this many bytes fit into one frame, into both windows and into the output buffer.</summary>
     public bool Fits(Http2Stream stream, int length) =>
@@ -109,7 +115,7 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams)
             }
 
             // A single stream may use all the room at once.
-            int room = _ready.Count == 0 ? MaxUnsent - writer.Length : Http2Frame.MaxPayload;
+            int room = Math.Min(_maxUnsent - writer.Length, _ready.Count == 0 ? int.MaxValue : Http2Frame.MaxPayload);
             long count = Math.Min(Math.Min(pending.Left, room), Math.Min(_window, stream.SendWindow));
             try
             {
