@@ -13,13 +13,14 @@ internal static class GoRows
 
     public static IReadOnlyList<Row> All { get; } =
     [
+        // First, while both servers have the same history.
+        Timed("go-list10000", "-operation=list", "-connections=6", "-callers=6"),
         Timed("go-put"),
         Timed("go-range", Range),
         Timed("go-put-auth", Login) with { Group = Group.Authenticated },
         Timed("go-range-auth", Range, Login) with { Group = Group.Authenticated },
         Timed("go-put-slow", "-rate=150", "-connections=3", "-callers=3") with { IsPaced = true },
         Timed("go-put-alone", "-connections=1", "-callers=1"),
-        Timed("go-list10000", "-operation=list", "-connections=6", "-callers=6"),
         Timed("go-connect", "-operation=connect", "-connections=3", "-callers=3"),
         Timed("go-put15k", "-callers=48", "-value-size=15000", "-prefix=pods/", "-keys=1000"),
         new("go-memory", Group.Own, (server, _) => MemoryAfterLoad(server)),

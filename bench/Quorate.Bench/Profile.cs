@@ -13,7 +13,8 @@ internal static class Profile
         Perf("record", "--quiet", "--no-buildid", "--freq=499", $"--output={file}",
             $"--pid={string.Join(',', server.ProcessIds)}", "--", "sleep", $"{0.8 * duration.TotalSeconds}");
         string[] samples = Perf("script", $"--input={file}", "--fields=ip,dso");
-        return [Share("% in kernel", "[kernel"), Share("% in OpenSSL", "/libssl.", "/libcrypto.")];
+        return samples.Length == 0 ? throw new IOException("perf has taken no samples; give the run more seconds")
+            : [Share("% in kernel", "[kernel"), Share("% in OpenSSL", "/libssl.", "/libcrypto.")];
 
         Figure Share(string name, params string[] libraries) =>
             new(name, 100.0 * samples.Count(sample => libraries.Any(sample.Contains)) / samples.Length);

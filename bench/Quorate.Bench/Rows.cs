@@ -67,12 +67,13 @@ public static class Rows
         new("start1m", Group.Million, Restart),
     ];
 
-    /// <summary>Warms a server up, and writes the keys that the common rows read.</summary>
+    /// <summary>Warms a server up, and writes the keys that the common rows read: in order, then at random.</summary>
     public static void Fill(ServerUnderTest server)
     {
         byte[][] puts = Requests.Each(number => Requests.PutOf(number));
         new UnaryLoad(server, Requests.Put, puts) { SendsEachOnce = true }.Run(TimeSpan.Zero);
-        new UnaryLoad(server, Requests.Put, puts).Run(TimeSpan.FromSeconds(2));
+        byte[][] overwrites = new Random(1).GetItems(puts, 5 * puts.Length);
+        new UnaryLoad(server, Requests.Put, overwrites) { SendsEachOnce = true }.Run(TimeSpan.Zero);
     }
 
     /// <summary>
