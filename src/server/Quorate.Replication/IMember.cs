@@ -26,6 +26,9 @@ public interface IMember
 
     ClusterView Cluster { get; }
 
+    /// <summary>Like <see cref="ClusterView.HasMembersOf34"/>, but also before the cluster version is decided.</summary>
+    internal bool KnowsMembersOf34 => Cluster.HasMembersOf34;
+
     Keyspace Keyspace { get; }
 
     WatchHub Watches { get; }

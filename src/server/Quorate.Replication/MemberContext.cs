@@ -82,6 +82,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;
 
+    /// <summary>Whether a peer has said that it runs etcd 3.4. In a new cluster, a member asks before it is ready.</summary>
+    public bool HasSeenPeerOf34 { get; set; }
+
     /// <summary>
     /// Callers must not continue on the threads of the loops. Without threads, they can only continue on the current one.
     /// </summary>

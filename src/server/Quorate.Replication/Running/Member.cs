@@ -106,6 +106,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public bool IsReady => _local.IsReady;
 
+    bool IMember.KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
+
     /// <summary>Completes when the member has published its name and client URLs. It serves clients from then on.</summary>
     public Task Ready => _local.Ready;
 

@@ -40,7 +40,13 @@ internal sealed class PeerVersions(MemberContext local)
     {
         try
         {
-            return await local.Transport.GetVersionAsync(peer, local.Ending).ConfigureAwait(false);
+            PeerVersion? version = await local.Transport.GetVersionAsync(peer, local.Ending).ConfigureAwait(false);
+            if (version is not null && EtcdVersion.ParseMinor(version.Server) is { Major: 3, Minor: < 5 })
+            {
+                local.HasSeenPeerOf34 = true;
+            }
+
+            return version;
         }
         catch (Exception error) when (error is HttpRequestException or IOException or OperationCanceledException)
         {

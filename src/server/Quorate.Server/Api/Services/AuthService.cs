@@ -150,7 +150,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     /// entry. From an entry with a hash they would store an empty password (spec 03 §6).
     /// </summary>
     private bool LogsHashes => services.Member.Options.CompatVersion >= new Version(3, 5)
-        && !services.Member.Cluster.HasMembersOf34;
+        && !services.Member.KnowsMembersOf34;
 
     private void CheckHashCanBeLogged(string hashOfClient)
     {

@@ -96,13 +96,16 @@ public sealed class ClusterErrorTests
         Check(cluster, [(2, "not a primary lessor", Call(leader, KeepAlive, new LeaseKeepAliveRequest { ID = 1 }))]);
     }
 
-    [Fact]
-    public void Setting_a_pre_hashed_password_is_rejected_in_a_cluster_with_etcd_3_4_members()
+    /// <summary>Until all three members have started, the cluster version does not reveal the old one.</summary>
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void Setting_a_pre_hashed_password_is_rejected_in_a_cluster_with_etcd_3_4_members(int started)
     {
-        var cluster = new VirtualCluster("a", "b");
+        var cluster = new VirtualCluster("a", "b", "c");
         cluster[0].CompatVersion = new Version(3, 5);
-        cluster[1].CompatVersion = new Version(3, 4);
-        cluster.Machines.ForEach(machine => machine.Start());
+        cluster[1].CompatVersion = cluster[2].CompatVersion = new Version(3, 4);
+        cluster.Machines[..started].ForEach(machine => machine.Start());
         cluster.Until(() => cluster[0].Running is { IsReady: true, Cluster.Version: not null });
         cluster.Wait(Call(cluster[0], "/v3/auth/user/add", new AuthUserAddRequest { Name = "u", Password = "one" }));
 
