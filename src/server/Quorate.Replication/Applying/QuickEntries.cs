@@ -11,16 +11,14 @@ internal static class QuickEntries
     private const int MaxEntries = 16;
     private const int MaxBytes = 4096;
 
-    /// <summary>Whether the entries are few and small, and touch single keys only.</summary>
+    /// <summary>Whether the entries are this member's own, few and small, and touch single keys only.</summary>
     public static bool AreQuick(IReadOnlyList<Entry> entries, ProposalTable proposals)
     {
         bool areQuick = entries.Count <= MaxEntries;
         for (int index = 0; areQuick && index < entries.Count; index++)
         {
-            // The request of another member has to be parsed for this, which pays only for a single one.
             areQuick = entries[index] is { Type: EntryType.Normal, Data: { Length: <= MaxBytes } data }
-                && EntryPayload.TryReadId(data.Span, out ulong id, out bool isV2) && !isV2
-                && IsQuick(proposals.Find(id)?.Request ?? (entries.Count == 1 ? EntryPayload.Parse(data) : null));
+                && EntryPayload.TryReadId(data.Span, out ulong id, out _) && IsQuick(proposals.Find(id)?.Request);
         }
 
         return areQuick;
