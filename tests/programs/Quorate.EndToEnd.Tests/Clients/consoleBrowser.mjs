@@ -95,7 +95,11 @@ export const button = (place, name) => place.getByRole('button', { name, exact: 
 
 export const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
 
-export const shownCommand = (page, words) => page.locator('#commands code', { hasText: words }).first().textContent();
+/** The latest command that has these whole words. Playwright trims a string, so ' del ' would match `--kind=write,delete`. */
+export function shownCommand(page, words) {
+  const hasText = new RegExp(` ${words}( |$)`);
+  return page.locator('#commands code', { hasText }).first().textContent();
+}
 
 export async function logIn(page, name, password) {
   await page.getByLabel('User').fill(name);

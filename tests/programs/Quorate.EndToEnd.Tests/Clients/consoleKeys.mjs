@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { base, base64, button, call, env, open, picture, put } from './consoleBrowser.mjs';
+import { base, base64, button, call, env, open, picture, put, run, shownCommand } from './consoleBrowser.mjs';
 
 const value = (page, text) => page.locator('.value', { hasText: text });
 
@@ -238,14 +238,8 @@ export async function commands() {
   const key = "-it's";
   const { ID } = await call('/v3/lease/grant', { TTL: 600 });
   const stored = async () => (await call('/v3/kv/range', { key: base64(key) })).kvs?.map((pair) => [pair.value, pair.lease]);
-  const shown = (page, verb) =>
-    page
-      .locator('#commands code', { hasText: ` ${verb} ` })
-      .first()
-      .textContent();
-  const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
   const repeats = async (page, verb, expected) => {
-    const command = await shown(page, verb);
+    const command = await shownCommand(page, verb);
     assert.deepEqual(await stored(), expected);
     await put(key, 'other', ID);
     run(command);
@@ -255,7 +249,7 @@ export async function commands() {
   const first = await put(key, bytes, ID);
   await put(key, 'text', ID);
   const page = await open(`key?key=${key}`);
-  assert.equal(run(await shown(page, 'get')), `${key}\ntext\n`);
+  assert.equal(run(await shownCommand(page, 'get')), `${key}\ntext\n`);
 
   const text = '-1 ü\u202e \\n $HOME\n';
   await button(page, 'Edit').click();
@@ -274,7 +268,7 @@ export async function commands() {
   await repeats(page, 'del', undefined);
 
   await page.goto(`${base}/console/#/watch?prefix=-&revision=${first}`);
-  const watch = spawn('bash', ['-c', `exec env ${await shown(page, 'watch --prefix')}`], { env });
+  const watch = spawn('bash', ['-c', `exec env ${await shownCommand(page, 'watch --prefix')}`], { env });
   const [output] = await Promise.race([once(watch.stdout, 'data'), once(watch.stderr, 'data')]);
   watch.kill();
   assert.match(String(output), /^PUT/);

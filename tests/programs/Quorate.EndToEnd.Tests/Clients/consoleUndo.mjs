@@ -34,13 +34,13 @@ export async function undo() {
   await link(page, 'Changes').click();
   const mistake = page.locator('.events li', { hasText: '204 deleted' });
   await mistake.waitFor();
-  assert.match(run(await shownCommand(page, ' changes ')), /in all 0 created, 0 updated, 204 deleted/);
+  assert.match(run(await shownCommand(page, 'changes')), /in all 0 created, 0 updated, 204 deleted/);
   await link(mistake, 'Undo from here on').click();
   await page.getByText('Keys: 203 to create, 0 to update, 1 to delete, 1 to skip.').waitFor();
   await page.goBack();
   await link(mistake, 'Undo only this').click();
   await page.getByText('Keys: 203 to create, 0 to update, 0 to delete, 1 to skip.').waitFor();
-  assert.match(run(`${await shownCommand(page, ' undo ')} --dry-run`), /Keys: 203 to create, 0 to update, 0 to delete, 1 to skip/);
+  assert.match(run(`${await shownCommand(page, 'undo')} --dry-run`), /Keys: 203 to create, 0 to update, 0 to delete, 1 to skip/);
   const rows = await page.locator('.events li').allTextContents();
   assert.match(rows[1], /^skip\/shop\/endedits lease has ended/);
   assert.match(rows[2], /<img src=x onerror=alert\(1\)>\\u202e<script>alert\(1\)<\/script>\\u001b/);
@@ -99,11 +99,11 @@ export async function afterCompaction() {
 
   const page = await open('key?key=/old/key');
   await page.locator('.history li').nth(1).waitFor();
-  assert.match(await shownCommand(page, ' watch '), new RegExp(` --rev=${compacted} `));
+  assert.match(await shownCommand(page, 'watch'), new RegExp(` --rev=${compacted} `));
 
   const watch = await open('watch?prefix=/old/&revision=1');
   await watch.locator('.events li').waitFor();
-  assert.match(await shownCommand(watch, ' watch '), new RegExp(` --rev=${compacted + 1}$`));
+  assert.match(await shownCommand(watch, 'watch'), new RegExp(` --rev=${compacted + 1}$`));
 
   await (await open('changes?prefix=/old/&since=01.12.2026')).getByText('is ambiguous').waitFor();
   const changes = await open('changes?prefix=/old/');
