@@ -42,6 +42,9 @@ internal sealed class TestConnection : IAsyncDisposable
 
     public async Task SendAsync(byte[] bytes) => await _toServer.Writer.WriteAsync(bytes);
 
+    /// <summary>Closes only the client's sending side.</summary>
+    public ValueTask EndSendingAsync() => _toServer.Writer.CompleteAsync();
+
     /// <summary>Returns the next frame; null if the server has closed the connection.</summary>
     public async Task<(FrameType Type, byte Flags, uint Stream, byte[] Payload)?> ReceiveAsync()
     {

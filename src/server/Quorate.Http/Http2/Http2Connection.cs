@@ -393,7 +393,14 @@ internal sealed class Http2Connection
             await LingerAsync().ConfigureAwait(false);
         }
 
-        await _sender.WaitUntilSentAsync().ConfigureAwait(false);
+        // A client that has closed only its sending side may never read the rest.
+        Task sent = _sender.WaitUntilSentAsync();
+        await sent.WaitAsync(s_lingerTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!sent.IsCompleted)
+        {
+            _sender.Break();
+        }
+
         _sender.End();
     }
 
