@@ -192,6 +192,25 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_metrics_count_reads_that_a_stopping_member_refuses_as_failed()
+    {
+        const string Failed = "etcd_server_request_duration_seconds_count{success=\"false\",type=";
+
+        // A sole member would need no read index. Once the put is through, Raft knows of the learner.
+        await _server.Member.AddMemberAsync(["unix://absent:0"], isLearner: true, CancellationToken.None);
+        Put("a", "1");
+        await _server.StopMemberAsync();
+        var txn = new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = Bytes("a") } } } };
+        Assert.Equal("etcdserver: server stopped", Failure(() => Get("a")).Item2);
+        Assert.Equal("etcdserver: server stopped", Failure(() => _server.Keys.Txn(txn)).Item2);
+
+        string metrics = _server.Metrics.ToString();
+        Assert.Contains($"{Failed}\"Range\"}} 1\n", metrics);
+        Assert.Contains($"{Failed}\"ReadonlyTxn\"}} 1\n", metrics);
+        Assert.Contains("etcd_server_read_indexes_failed_total 2\n", metrics);
+    }
+
+    [Fact]
     public void The_max_request_bytes_limit_and_the_gRPC_message_limit_produce_different_errors()
     {
         Assert.Equal((3, "etcdserver: request is too large"), Failure(() => Put("big", new string('x', 1_572_864))));

@@ -139,6 +139,9 @@ public sealed class TestServer : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
+    /// <summary>Stops the member, and leaves its listeners open.</summary>
+    public Task StopMemberAsync() => _member.StopAsync();
+
     /// <summary>Opens a gRPC channel with its own connection.</summary>
     public GrpcChannel OpenChannel() => ChannelWith(Handler("h2"), isOwner: true);
 

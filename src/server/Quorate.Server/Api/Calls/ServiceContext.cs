@@ -218,8 +218,17 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     /// <summary>The same in two parts. Once the result is complete, pass it to <see cref="EndReadBarrier"/>.</summary>
-    internal ValueTask<object> BeginReadBarrier(ServerCallContext call) =>
-        member.BeginReadBarrier(call as ClientCall, UnpolledTokenOf(call));
+    internal ValueTask<object> BeginReadBarrier(ServerCallContext call)
+    {
+        try
+        {
+            return member.BeginReadBarrier(call as ClientCall, UnpolledTokenOf(call));
+        }
+        catch (EtcdException refusal)
+        {
+            return ValueTask.FromException<object>(refusal);
+        }
+    }
 
     /// <summary>Throws if a completed barrier has failed.</summary>
     internal void EndReadBarrier(ValueTask<object> completed)
