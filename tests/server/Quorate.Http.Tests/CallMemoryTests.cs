@@ -325,17 +325,6 @@ public sealed class CallMemoryTests : CallTestBase
         Assert.Equal((0, true), (Budget.Used, Budget.Shortages > 0));
     }
 
-    [Fact]
-    public async Task A_client_that_half_closes_and_reads_nothing_is_disconnected()
-    {
-        await BeginAsync(unreadLimit: 1000);
-        await CallAsync(1, Get, new RangeRequest { Limit = 10_000 });
-        await NextAsync(FrameType.Headers);
-        await Client.EndSendingAsync();
-        await Client.Ended;
-        await Eventually.HoldsAsync(() => Budget.Used == 0);
-    }
-
     [Theory]
     [InlineData(400 << 10, 15 << 10)]
     [InlineData(256 << 20, 63 << 10)]

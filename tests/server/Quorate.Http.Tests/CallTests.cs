@@ -173,6 +173,17 @@ public sealed class CallTests : CallTestBase
     }
 
     [Fact]
+    public async Task A_client_that_half_closes_and_reads_nothing_is_disconnected()
+    {
+        await BeginAsync(unreadLimit: 1000);
+        await CallAsync(1, Get, new RangeRequest { Limit = 10_000 });
+        await NextAsync(FrameType.Headers);
+        await Client.EndSendingAsync();
+        await Client.Ended;
+        await Eventually.HoldsAsync(() => Accounts.Budget.Used == 0);
+    }
+
+    [Fact]
     public async Task An_error_response_includes_the_trailers_of_the_exception_that_the_handler_threw()
     {
         await BeginAsync();
