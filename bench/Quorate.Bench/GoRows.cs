@@ -11,6 +11,9 @@ internal static class GoRows
     private const string Login = $"-user={User}:{Users.Password}";
     private const string Range = "-operation=range";
 
+    /// <summary>For a load that something other than time ends.</summary>
+    private static readonly TimeSpan TimeLimit = TimeSpan.FromMinutes(10);
+
     public static IReadOnlyList<Row> All { get; } =
     [
         // First, while both servers have the same history.
@@ -27,24 +30,47 @@ internal static class GoRows
     ];
 
     private static Row Timed(string name, params string[] flags) => new(name, Group.Common, (server, duration) =>
-    {
-        Figure[] shares = [];
-        Sample sample = Run(server, duration, flags, () => shares = Profile.IsEnabled ? Profile.Take(server, duration) : []);
-
-        // Sampling slows the members down, so the other figures of such a run would mislead.
-        return Profile.IsEnabled ? shares : sample.Figures;
-    });
+        Profile.IsEnabled ? TakeProfile(server, duration, flags) : Run(server, duration, flags).Figures);
 
     /// <summary>Both servers get the same number of calls, however long they take.</summary>
     private static Figure[] MemoryAfterLoad(ServerUnderTest server)
     {
-        const string Total = "-total=100000";
-        var limit = TimeSpan.FromHours(1);
-        int errors = Run(server, limit, [Total]).Errors + Run(server, limit, [Total, Range]).Errors;
-        return errors == 0 ? [new("own MiB of all", server.SumMiB("RssAnon"))] : throw new IOException($"{errors} calls failed");
+        const int Total = 100_000;
+        int failed = Failed() + Failed(Range);
+        return failed == 0 ? [new("own MiB of all", server.SumMiB("RssAnon"))] : throw new IOException($"{failed} calls failed");
+
+        int Failed(params string[] flags) => Total - Run(server, TimeLimit, [$"-total={Total}", .. flags]).Latencies.Length;
     }
 
-    private static Sample Run(ServerUnderTest server, TimeSpan duration, string[] flags, Action? meanwhile = null)
+    /// <summary>The load runs until the profiler is done, because that can take seconds to start.</summary>
+    private static Figure[] TakeProfile(ServerUnderTest server, TimeSpan duration, string[] flags)
+    {
+        using Process load = Start(server, TimeLimit, flags);
+        try
+        {
+            return Profile.Take(server, duration);
+        }
+        finally
+        {
+            load.Kill();
+            load.WaitForExit();
+        }
+    }
+
+    private static Sample Run(ServerUnderTest server, TimeSpan duration, string[] flags)
+    {
+        using Process load = Start(server, duration, flags);
+        TimeSpan before = server.CpuTime();
+        var watch = Stopwatch.StartNew();
+        int errors = int.Parse(ReadLine(load)["done ".Length..]);
+        (TimeSpan time, TimeSpan cpu) = (watch.Elapsed, server.CpuTime() - before);
+        string[] latencies = load.StandardOutput.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        load.WaitForExit();
+        return new Sample(time, [.. latencies.Select(double.Parse).Order()], cpu, server.OwnMiB(), errors);
+    }
+
+    /// <summary>Returns once the load has connected and logged in.</summary>
+    private static Process Start(ServerUnderTest server, TimeSpan duration, string[] flags)
     {
         string program = Environment.GetEnvironmentVariable("QUORATE_GO_LOAD")
             ?? throw new IOException("run the go-* rows through bench/side-by-side, or set QUORATE_GO_LOAD");
@@ -54,17 +80,11 @@ internal static class GoRows
             $"-duration={duration.TotalMilliseconds:F0}ms", .. Tls.Current is null ? [] : Tls.ClientFlags(server.DirectoryOf(0)),
             .. flags,
         ];
-        using Process load = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true })!;
-        string NextLine() => load.StandardOutput.ReadLine() ?? throw new IOException($"{program} has failed");
-
-        NextLine();
-        TimeSpan before = server.CpuTime();
-        var watch = Stopwatch.StartNew();
-        meanwhile?.Invoke();
-        int errors = int.Parse(NextLine()["done ".Length..]);
-        (TimeSpan time, TimeSpan cpu) = (watch.Elapsed, server.CpuTime() - before);
-        string[] latencies = load.StandardOutput.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
-        load.WaitForExit();
-        return new Sample(time, [.. latencies.Select(double.Parse).Order()], cpu, server.OwnMiB(), errors);
+        Process load = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true })!;
+        ReadLine(load);
+        return load;
     }
+
+    private static string ReadLine(Process load) =>
+        load.StandardOutput.ReadLine() ?? throw new IOException($"{load.StartInfo.FileName} has failed");
 }

@@ -10,9 +10,11 @@ internal static class Profile
     public static Figure[] Take(ServerUnderTest server, TimeSpan duration)
     {
         string file = $"{server.DirectoryOf(0)}.perf";
-        Perf("record", "--quiet", "--no-buildid", "--freq=499", $"--output={file}",
-            $"--pid={string.Join(',', server.ProcessIds)}", "--", "sleep", $"{0.8 * duration.TotalSeconds}");
-        string[] samples = Perf("script", $"--input={file}", "--fields=ip,dso");
+
+        // Following single processes would add kernel time to each of their context switches, and fail when a thread exits.
+        Perf("record", "--quiet", "--no-buildid", "--all-cpus", "--freq=1999", $"--output={file}",
+            "--", "sleep", $"{duration.TotalSeconds}");
+        string[] samples = Perf("script", $"--input={file}", $"--pid={string.Join(',', server.ProcessIds)}", "--fields=ip,dso");
         return samples.Length == 0 ? throw new IOException("perf has taken no samples; give the run more seconds")
             : [Share("% in kernel", "[kernel"), Share("% in OpenSSL", "/libssl.", "/libcrypto.")];
 

@@ -131,7 +131,6 @@ return 0;
 // The speed of a shared machine changes within seconds. So the two servers take short turns, and the middle round counts.
 void MeasureInRounds(Group group)
 {
-    const int Rounds = 5;
     Row[] common = [.. rows.Where(row => row.Group == group)];
     if (common.Length == 0)
     {
@@ -148,11 +147,12 @@ void MeasureInRounds(Group group)
         }
     }
 
-    TimeSpan turn = duration / Rounds;
+    int count = Math.Max(5, (int)duration.TotalSeconds);
+    TimeSpan turn = duration / count;
     foreach (Row row in common)
     {
         (Figure[] Theirs, Figure[] Ours)[] rounds =
-            [.. Enumerable.Range(0, Rounds).Select(_ => (row.Measure(their, turn), row.Measure(our, turn)))];
+            [.. Enumerable.Range(0, count).Select(_ => (row.Measure(their, turn), row.Measure(our, turn)))];
         theirs[row.Name] = Figure.Medians(rounds.SelectMany(round => round.Theirs));
         ours[row.Name] = Figure.Medians(rounds.SelectMany(round => round.Ours));
         Console.Error.WriteLine(row.Name);
