@@ -60,9 +60,6 @@ internal sealed class FrameSender
     /// <summary>Whether nothing can be sent any more, so that the connection must end.</summary>
     public bool IsBroken => _isBroken;
 
-    /// <summary>The value of <see cref="Environment.TickCount64"/> when the last send completed.</summary>
-    public long LastSentAt { get; private set; }
-
     private bool IsOrdinary => _writer.Length + _sending <= OrdinaryUnsent;
 
     /// <summary>
@@ -163,7 +160,6 @@ internal sealed class FrameSender
                 }
 
                 await _channel.SendAsync(bytes).ConfigureAwait(false);
-                LastSentAt = Environment.TickCount64;
                 OutputBuffer.Return(bytes.Array!);
             }
         }

@@ -16,7 +16,7 @@ namespace Quorate.Http.Http2;
 /// <remarks>
 /// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
 /// <see cref="FrameSender"/> take it. It guards <see cref="FrameBuffer"/>, <see cref="StreamTable"/>,
-/// <see cref="ReceiveWindows"/> and <see cref="ResponseScheduler"/>, which never lock by themselves.
+/// <see cref="ReceiveWindows"/>, <see cref="DeliveryTracker"/> and <see cref="ResponseScheduler"/>, which never lock by themselves.
 /// </remarks>
 internal sealed class Http2Connection
 {
@@ -28,6 +28,7 @@ internal sealed class Http2Connection
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
     private readonly ReceiveWindows _windows;
+    private readonly DeliveryTracker _delivery;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
     private bool _hasSettings;
@@ -42,7 +43,8 @@ internal sealed class Http2Connection
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
         _streams = new StreamTable(server, _writer);
-        _scheduler = new ResponseScheduler(_writer, _streams, share);
+        _delivery = new DeliveryTracker(_writer);
+        _scheduler = new ResponseScheduler(_writer, _streams, _delivery, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
         _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget, share);
@@ -110,14 +112,19 @@ internal sealed class Http2Connection
         }
     }
 
-    /// <summary>Whether calls are in progress, or the client has read some of a waiting response recently.</summary>
+    /// <inheritdoc cref="Http2Server.HasWork"/>
     public bool HasWork(TimeSpan patience)
     {
+        bool hasWork;
         lock (_gate)
         {
-            bool isReading = Environment.TickCount64 - _sender.LastSentAt < patience.TotalMilliseconds;
-            return _streams.Open.Any(stream => stream.IsInProgress || (stream.Pending is not null && isReading));
+            bool isReading = _delivery.HasProgressed(patience);
+            hasWork = _streams.Open.Any(stream => stream.IsInProgress || (stream.Pending is not null && isReading))
+                || _delivery.Probe(patience);
         }
+
+        _sender.Send();
+        return hasWork;
     }
 
     /// <summary>
@@ -304,13 +311,14 @@ internal sealed class Http2Connection
     {
         frame.RequireConnection();
         Http2Frame.RequireLength(frame.Payload.Length == 8);
-        if (frame.Has(FrameFlags.Acknowledge))
-        {
-            return;
-        }
-
         lock (_gate)
         {
+            if (frame.Has(FrameFlags.Acknowledge))
+            {
+                _delivery.RecordAcknowledgement(BinaryPrimitives.ReadInt64BigEndian(frame.Payload));
+                return;
+            }
+
             _keepAlive.CountClientPing(hasOpenStreams: _streams.Open.Count > 0, _writer.HasRespondedSincePing);
             _writer.WritePingAcknowledgement(frame.Payload);
         }
@@ -395,7 +403,7 @@ internal sealed class Http2Connection
 
         // A client that has closed only its sending side may never read the rest.
         Task sent = _sender.WaitUntilSentAsync();
-        await sent.WaitAsync(s_lingerTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await sent.WaitAsync(MemoryBudget.StallTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!sent.IsCompleted)
         {
             _sender.Break();

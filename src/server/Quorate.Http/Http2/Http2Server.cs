@@ -29,9 +29,10 @@ internal sealed class Http2Server(
 
     public GrpcMethod? FindGrpcMethod(RequestHead head) => findGrpcMethod(head);
 
-    /// <summary>Whether calls are in progress, or clients are still reading their responses.</summary>
+    /// <summary>Whether calls are in progress, or clients are still reading their responses. May ping them to find out.</summary>
     /// <param name="patience">The time after which a client that reads nothing no longer counts.</param>
-    public bool HasWork(TimeSpan patience) => _connections.Any(entry => entry.Key.HasWork(patience));
+    public bool HasWork(TimeSpan patience) =>
+        _connections.Aggregate(false, (hasWork, entry) => entry.Key.HasWork(patience) || hasWork);
 
     /// <summary>Handles a connection until it ends.</summary>
     public async Task RunAsync(ConnectionContext context)

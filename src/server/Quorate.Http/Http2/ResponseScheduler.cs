@@ -8,7 +8,7 @@ namespace Quorate.Http.Http2;
 /// connection's lock.
 /// </summary>
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
-internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams, long share)
+internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams, DeliveryTracker delivery, long share)
 {
     /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
     public const int DefaultWindow = 65_535;
@@ -40,6 +40,7 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams,
     public Span<byte> AddData(Http2Stream stream, int length)
     {
         Span<byte> payload = writer.AddData(stream.Id, length);
+        delivery.RecordData(length);
         _window -= length;
         stream.SendWindow -= length;
         return payload;

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
+using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Server.Api.Endpoints;
@@ -22,8 +23,6 @@ namespace Quorate.Server.Api;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EtcdApi
 {
-    private static readonly TimeSpan s_readerTimeout = TimeSpan.FromMilliseconds(500);
-
     private readonly ServiceContext _context;
     private readonly GrpcServices _services;
     private readonly GrpcDispatcher _dispatcher;
@@ -48,7 +47,8 @@ public sealed class EtcdApi
     }
 
     /// <summary>Whether calls are running whose clients still wait for a response, or receive one and make progress.</summary>
-    internal bool HasWork => _context.GatewayWork.HasWork(s_readerTimeout) || _http2?.HasWork(s_readerTimeout) == true;
+    internal bool HasWork =>
+        _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
 
     /// <summary>Adds the configuration that a listener's web server needs.</summary>
     public void AddTo(IServiceCollection services) =>

@@ -1,0 +1,60 @@
+using Quorate.Http.Http2;
+using Quorate.Protocol;
+using static Quorate.Http.Tests.Calls;
+
+namespace Quorate.Http.Tests;
+
+/// <summary>Tests which clients a stopping server waits for.</summary>
+public sealed class DrainTests : CallTestBase
+{
+    private static readonly TimeSpan s_patience = TimeSpan.FromHours(1);
+
+    [Fact]
+    public async Task A_large_response_counts_until_the_client_acknowledges_a_ping_behind_it()
+    {
+        await BeginAsync();
+        byte[] early = await GetAndAwaitPingAsync(1);
+        byte[] late = await GetAndAwaitPingAsync(3);
+
+        await SendAsync(FrameType.Ping, FrameFlags.Acknowledge, 0, early);
+        await PutAsync(5);
+        Assert.True(Client.Server.HasWork(s_patience));
+
+        await SendAsync(FrameType.Ping, FrameFlags.Acknowledge, 0, late);
+        await PutAsync(7);
+        Assert.False(Client.Server.HasWork(s_patience));
+    }
+
+    [Fact]
+    public async Task A_client_that_ignores_the_ping_counts_only_for_a_time()
+    {
+        await BeginAsync();
+        await GetAndAwaitPingAsync(1);
+        Assert.False(Client.Server.HasWork(TimeSpan.Zero));
+    }
+
+    [Fact]
+    public async Task A_small_response_needs_no_acknowledgement()
+    {
+        await BeginAsync();
+        await PutAsync(1);
+        Assert.False(Client.Server.HasWork(s_patience));
+    }
+
+    [Fact]
+    public async Task A_response_that_waits_for_its_window_counts_only_for_a_time()
+    {
+        await BeginAsync(window: 100);
+        await CallAsync(1, Get, new RangeRequest { Limit = 1000 });
+        await NextAsync(FrameType.Data);
+        Assert.Equal((true, false), (Client.Server.HasWork(s_patience), Client.Server.HasWork(TimeSpan.Zero)));
+    }
+
+    private async Task<byte[]> GetAndAwaitPingAsync(uint stream)
+    {
+        await CallAsync(stream, Get, new RangeRequest { Limit = 100_000 });
+        Assert.Contains(StatusOk, await TrailersAsync(stream));
+        Assert.True(Client.Server.HasWork(s_patience));
+        return (await NextAsync(FrameType.Ping)).Payload;
+    }
+}
