@@ -16,7 +16,7 @@ namespace Quorate.Http.Http2;
 /// <remarks>
 /// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
 /// <see cref="FrameSender"/> take it. It guards <see cref="FrameBuffer"/>, <see cref="StreamTable"/>,
-/// <see cref="ReceiveWindows"/>, <see cref="DeliveryTracker"/> and <see cref="ResponseScheduler"/>, which never lock by themselves.
+/// <see cref="ReceiveWindows"/>, <see cref="DeliveryTracker"/> and <see cref="ResponseScheduler"/>, which never lock.
 /// </remarks>
 internal sealed class Http2Connection
 {
