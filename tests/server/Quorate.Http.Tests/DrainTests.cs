@@ -33,12 +33,19 @@ public sealed class DrainTests : CallTestBase
         Assert.False(Client.Server.HasWork(TimeSpan.Zero));
     }
 
-    [Fact]
-    public async Task A_small_response_needs_no_acknowledgement()
+    [Theory]
+    [InlineData(1, 10_000, false)]
+    [InlineData(50, 5_000, true)]
+    public async Task The_total_size_of_the_responses_decides_whether_they_count(int calls, int size, bool counts)
     {
         await BeginAsync();
-        await PutAsync(1);
-        Assert.False(Client.Server.HasWork(s_patience));
+        for (uint stream = 1; stream < 2 * calls; stream += 2)
+        {
+            await CallAsync(stream, Get, new RangeRequest { Limit = size });
+            Assert.Contains(StatusOk, await TrailersAsync(stream));
+        }
+
+        Assert.Equal(counts, Client.Server.HasWork(s_patience));
     }
 
     [Fact]

@@ -1,42 +1,49 @@
+using Quorate.Fairness;
+
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Tells a stopping server whether a client has received its large responses. Sockets and proxies can hold megabytes that a
-/// close would discard, so the only proof is the acknowledgement of a PING behind them. Small responses need none: they arrive
-/// at once, and some idle clients answer no pings. The caller must hold the connection's lock.
+/// Tells a stopping server whether a client has received its responses. Sockets and proxies can hold megabytes that a close
+/// would discard, so the only proof is the acknowledgement of a PING behind them. Some idle clients answer pings late, so the
+/// wait is in proportion to the data. The caller must hold the connection's lock.
 /// </summary>
 internal sealed class DeliveryTracker(FrameBuffer writer)
 {
-    /// <summary>In bytes.</summary>
-    private const int LargeFrame = 8 * 1024;
+    /// <summary>In bytes. Less than this normally fits into the client's socket, and is not waited for.</summary>
+    private const int MinAwaited = 64 * 1024;
+
+    /// <summary>The bytes that get the full patience. In five seconds, that is about a megabit per second.</summary>
+    private const double MaxAwaited = 512 * 1024;
 
     private long? _lastDataAt;
-    private long? _lastLargeAt;
 
-    // Counts of large frames. A ping carries its count negated, unlike the keepalive pings.
+    // Offsets in the data of all responses. A ping carries its offset negated, unlike the keepalive pings.
     private long _written;
     private long _pinged;
     private long _delivered;
 
     public void RecordData(int length)
     {
-        _lastDataAt = Environment.TickCount64;
-        if (length >= LargeFrame)
+        long now = Environment.TickCount64;
+        if (now - _lastDataAt > MemoryBudget.StallTime.TotalMilliseconds)
         {
-            _lastLargeAt = _lastDataAt;
-            _written++;
+            _delivered = _written;
         }
+
+        _lastDataAt = now;
+        _written += length;
     }
 
     public void RecordAcknowledgement(long payload) => _delivered = Math.Max(_delivered, -payload);
 
     /// <summary>Whether any response has advanced within this time.</summary>
-    public bool HasProgressed(TimeSpan patience) => IsRecent(_lastDataAt, patience);
+    public bool HasProgressed(TimeSpan patience) => Environment.TickCount64 - _lastDataAt < patience.TotalMilliseconds;
 
-    /// <summary>Returns whether a recent large frame may still be in transit, and makes sure that a ping follows it.</summary>
+    /// <summary>Returns whether recent data may still be in transit, and makes sure that a ping follows it.</summary>
     public bool Probe(TimeSpan patience)
     {
-        bool isInTransit = _delivered < _written && IsRecent(_lastLargeAt, patience);
+        long unconfirmed = _written - _delivered;
+        bool isInTransit = unconfirmed >= MinAwaited && HasProgressed(patience * Math.Min(1, unconfirmed / MaxAwaited));
         if (isInTransit && _pinged < _written)
         {
             _pinged = _written;
@@ -45,6 +52,4 @@ internal sealed class DeliveryTracker(FrameBuffer writer)
 
         return isInTransit;
     }
-
-    private static bool IsRecent(long? time, TimeSpan patience) => Environment.TickCount64 - time < patience.TotalMilliseconds;
 }

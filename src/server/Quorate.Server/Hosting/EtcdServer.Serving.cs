@@ -174,7 +174,7 @@ public sealed partial class EtcdServer
     /// <summary>
     /// Closes the client listeners. They accept no new calls; running calls may end, and the clients of streams are notified,
     /// within the time limit of a request. Then all connections are closed. Clients that have stopped reading their response are
-    /// not waited for.
+    /// waited for only until they count as stalled.
     /// </summary>
     private async Task CloseClientSideAsync()
     {
