@@ -12,7 +12,7 @@ internal static class GoRows
     private const string Range = "-operation=range";
 
     /// <summary>For a load that something other than time ends.</summary>
-    private static readonly TimeSpan TimeLimit = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan s_timeLimit = TimeSpan.FromMinutes(10);
 
     public static IReadOnlyList<Row> All { get; } =
     [
@@ -30,22 +30,23 @@ internal static class GoRows
     ];
 
     private static Row Timed(string name, params string[] flags) => new(name, Group.Common, (server, duration) =>
-        Profile.IsEnabled ? TakeProfile(server, duration, flags) : Run(server, duration, flags).Figures);
+        Profile.IsEnabled ? ProfileUnderLoad(server, duration, flags) : Run(server, duration, flags).Figures);
 
     /// <summary>Both servers get the same number of calls, however long they take.</summary>
     private static Figure[] MemoryAfterLoad(ServerUnderTest server)
     {
         const int Total = 100_000;
-        int failed = Failed() + Failed(Range);
+        int failed = CountFailures() + CountFailures(Range);
         return failed == 0 ? [new("own MiB of all", server.SumMiB("RssAnon"))] : throw new IOException($"{failed} calls failed");
 
-        int Failed(params string[] flags) => Total - Run(server, TimeLimit, [$"-total={Total}", .. flags]).Latencies.Length;
+        int CountFailures(params string[] flags) =>
+            Total - Run(server, s_timeLimit, [$"-total={Total}", .. flags]).Latencies.Length;
     }
 
     /// <summary>The load runs until the profiler is done, because that can take seconds to start.</summary>
-    private static Figure[] TakeProfile(ServerUnderTest server, TimeSpan duration, string[] flags)
+    private static Figure[] ProfileUnderLoad(ServerUnderTest server, TimeSpan duration, string[] flags)
     {
-        using Process load = Start(server, TimeLimit, flags);
+        using Process load = Start(server, s_timeLimit, flags);
         try
         {
             return Profile.Take(server, duration);
