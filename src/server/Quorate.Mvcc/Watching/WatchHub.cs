@@ -64,6 +64,9 @@ public sealed class WatchHub
     /// <summary>The last revision whose events were passed to the feeds, or are being passed.</summary>
     internal long Dispatched => Volatile.Read(ref _dispatched);
 
+    /// <summary>Whether changes after <see cref="Dispatched"/> are waiting. Health checks read it: it takes no lock.</summary>
+    internal bool HasUndispatched => !_queue.IsEmpty;
+
     internal CompactedHistory History { get; }
 
     /// <summary>Opens a stream of watches. The caller must dispose it.</summary>
