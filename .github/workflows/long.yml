@@ -28,7 +28,6 @@ jobs:
           - planted-bugs
           - client
           - joining
-          - client-bugs
           - fuzzing
           - threads
           - cluster

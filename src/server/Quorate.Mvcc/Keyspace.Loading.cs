@@ -83,7 +83,7 @@ public sealed partial class Keyspace
         long finished = _compactions.FinishedInDatabase, scheduled = _compactions.ScheduledInDatabase;
         return new StoreState(loader.Build(stored: stored, compacted: finished, leaseByKey: leaseByKey))
         {
-            Revision = IsPlanted(Bug.RevisionFallsAfterCompaction) ? last : Math.Max(last, Math.Max(finished, scheduled)),
+            Revision = Math.Max(last, Math.Max(finished, scheduled)),
             Compacted = Math.Max(finished, scheduled),
         };
     }

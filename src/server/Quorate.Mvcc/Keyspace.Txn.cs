@@ -20,11 +20,7 @@ public sealed partial class Keyspace
         List<bool> path = [];
         Evaluate(request, path);
         int place = 0;
-        if (!IsPlanted(Bug.TransactionsStopHalfway))
-        {
-            Check(request, path, ref place);
-        }
-
+        Check(request, path, ref place);
         place = 0;
         TxnResponse response = Run(request, path, ref place);
         CompleteRevision();
@@ -157,11 +153,6 @@ public sealed partial class Keyspace
             switch (operation.RequestCase)
             {
                 case RequestOp.RequestOneofCase.RequestRange:
-                    if (IsPlanted(Bug.TransactionsStopHalfway))
-                    {
-                        CheckRange(operation.RequestRange, _state.Revision, CompactedRevision);
-                    }
-
                     answer.ResponseRange = new RangeResponse { Header = new ResponseHeader { Revision = ReadRevision } };
                     NoteRead(answer.ResponseRange, operation.RequestRange);
                     break;

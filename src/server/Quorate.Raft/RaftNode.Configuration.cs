@@ -90,7 +90,7 @@ public sealed partial class RaftNode
     /// <summary>Returns why a change cannot be proposed now; null if it can.</summary>
     private string? GetValidationError(ConfChangeV2 change)
     {
-        if (_options.DisableConfChangeValidation || (change.LeavesJoint && IsPlanted(Bug.JointStateIsLeftTwice)))
+        if (_options.DisableConfChangeValidation)
         {
             return null;
         }
@@ -112,7 +112,7 @@ public sealed partial class RaftNode
         ? RaftWire.DecodeConfChange(entry.Data).ToV2()
         : RaftWire.DecodeConfChangeV2(entry.Data);
 
-    private bool RemovesThis(ConfChangeV2 change) => _options.StopsAtOwnRemoval && !IsPlanted(Bug.LeaderWritesBehindItsRemoval)
+    private bool RemovesThis(ConfChangeV2 change) => _options.StopsAtOwnRemoval
         && change.Changes.Any(single => single.Type == ConfChangeType.RemoveNode && single.NodeId == Id);
 
     /// <summary>

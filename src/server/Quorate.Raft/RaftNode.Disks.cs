@@ -34,7 +34,7 @@ public sealed partial class RaftNode
     /// <summary>
     /// The election timeout in ticks. A voter may have to finish another sync before that of its vote. A pre-vote needs no sync.
     /// </summary>
-    internal int StretchedTimeout => _leader != 0 || (Role == RaftRole.PreCandidate && !IsPlanted(Bug.OneStallStretchesElections))
+    internal int StretchedTimeout => _leader != 0 || Role == RaftRole.PreCandidate
         ? _electionTimeout
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 
@@ -52,13 +52,13 @@ public sealed partial class RaftNode
             _abandonedTerm = 0;
         }
 
-        if (_leader != 0 || _stalledTicks == 0 || !_options.WaitsForSlowVotes || IsPlanted(Bug.ElectionsIgnoreSlowDisks))
+        if (_leader != 0 || _stalledTicks == 0 || !_options.WaitsForSlowVotes)
         {
             return false;
         }
 
         // One stall is an outage, which says nothing about the next sync. Two in a row are a slow disk.
-        long repeated = IsPlanted(Bug.OneStallStretchesElections) ? _stalledTicks : Math.Min(_stalledTicks, _lastSyncTicks);
+        long repeated = Math.Min(_stalledTicks, _lastSyncTicks);
         AllowForVotes((int)repeated - 1);
         return true;
     }
@@ -76,7 +76,7 @@ public sealed partial class RaftNode
         }
 
         if (message is { Type: MessageType.VoteResp, Reject: false } && message.Term <= _abandonedTerm
-            && _options.WaitsForSlowVotes && !IsPlanted(Bug.ElectionsIgnoreSlowDisks))
+            && _options.WaitsForSlowVotes)
         {
             _abandonedTerm = 0;
             AllowForVotes(Math.Max(2 * _voteTicks, _options.ElectionTick));
@@ -125,6 +125,5 @@ public sealed partial class RaftNode
     }
 
     private bool IsFaster(Progress progress) => progress is { RecentActive: true, IsLearner: false }
-        && (IsPlanted(Bug.HandsOverToSlowDisks)
-            || (progress.Match > _log.Durable && FasterDisk * progress.Latency <= _stalledTicks));
+        && progress.Match > _log.Durable && FasterDisk * progress.Latency <= _stalledTicks;
 }

@@ -45,7 +45,7 @@ public sealed partial class RaftNode
         Progress own = _progress[Id];
         own.BecomeReplicate();
         own.RecentActive = true;
-        _pendingConfIndex = IsPlanted(Bug.SecondChangeIsTaken) ? 0 : _log.LastIndex;
+        _pendingConfIndex = _log.LastIndex;
         _ownRemoval = FindOwnRemoval();
         _log.Append(new Entry(_term, _log.LastIndex + 1, EntryType.Normal, default));
         Log($"{Id:x} became leader at term {_term}");
@@ -64,10 +64,9 @@ public sealed partial class RaftNode
             return;
         }
 
-        bool isHasty = IsPlanted(Bug.CampaignsWithUnappliedChange) || (transfer && IsPlanted(Bug.TransfersWithUnappliedChange));
         for (ulong index = Math.Max(_log.Applied + 1, _log.FirstIndex); index <= _log.Committed; index++)
         {
-            if (_log[index].Type != EntryType.Normal && !isHasty)
+            if (_log[index].Type != EntryType.Normal)
             {
                 // Until the new configuration is applied, this member could be elected by a majority of the old one while others
                 // elect another leader by a majority of the new one.
@@ -127,15 +126,14 @@ public sealed partial class RaftNode
     {
         bool isPreVote = message.Type == MessageType.PreVote;
         bool canVote = _vote == message.From || (_vote == 0 && _leader == 0) || (isPreVote && message.Term > _term);
-        bool grant = canVote && (_log.IsUpToDate(message.Index, message.LogTerm) || IsPlanted(Bug.VotesWithoutLookingAtLogs))
-            && !(_isLearner && IsPlanted(Bug.LearnersRefuseVotes));
+        bool grant = canVote && _log.IsUpToDate(message.Index, message.LogTerm);
         Log($"{DescribeLog()} {(grant ? "cast" : "rejected")} {DescribeRequest(message, grant)}");
         ulong committed = grant || _progress.ContainsKey(Id) ? 0 : Math.Min(_log.Committed, message.Index);
         SendAfter(new Message
         {
             Type = isPreVote ? MessageType.PreVoteResp : MessageType.VoteResp,
             To = message.From,
-            Term = grant && !(isPreVote && IsPlanted(Bug.PreVoteIsGrantedInOwnTerm)) ? message.Term : _term,
+            Term = grant ? message.Term : _term,
             Reject = !grant,
             Commit = committed,
             LogTerm = committed == 0 ? 0 : _log.TermAt(committed) ?? 0,
@@ -199,7 +197,7 @@ public sealed partial class RaftNode
         if (_electionElapsed >= _options.ElectionTick)
         {
             _electionElapsed = 0;
-            if (_options.CheckQuorum && !IsPlanted(Bug.LeaderNeedsNoQuorum))
+            if (_options.CheckQuorum)
             {
                 CheckQuorum();
             }

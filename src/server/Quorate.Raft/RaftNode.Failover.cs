@@ -26,7 +26,7 @@ public sealed partial class RaftNode
 
     private void CampaignEarly(ulong stoppedLeader)
     {
-        Hup(transfer: IsPlanted(Bug.StoppedLeaderNeedsNoMajority));
+        Hup(transfer: false);
         _stoppedLeader = Role == RaftRole.PreCandidate ? stoppedLeader : 0;
     }
 

@@ -94,15 +94,6 @@ public sealed partial class RaftNode
                 ? proposed
                 : new Entry(0, 0, EntryType.Normal, default);
             _log.Append(entry with { Term = _term, Index = _log.LastIndex + 1 });
-            if (entry.Type == EntryType.ConfChange && IsPlanted(Bug.ChangeCountsAtAppend))
-            {
-                ApplyConfChange(RaftWire.DecodeConfChange(entry.Data).ToV2());
-            }
-        }
-
-        if (IsPlanted(Bug.OwnCopyCountsAtOnce))
-        {
-            MaybeCommit();
         }
 
         BroadcastAppend();

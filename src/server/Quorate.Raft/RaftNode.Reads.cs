@@ -49,14 +49,14 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (!_log.Matches(_log.Committed, _term) && !IsPlanted(Bug.ReadsBeforeFirstCommit))
+        if (!_log.Matches(_log.Committed, _term))
         {
             // Until an entry of its own term is committed, a new leader does not know the cluster's commit index.
             _postponedReads.Enqueue(message);
             return;
         }
 
-        if (_options.LeaseBasedReads || IsPlanted(Bug.ReadsWithoutQuorum))
+        if (_options.LeaseBasedReads)
         {
             AnswerRead(message, _log.Committed);
             return;
@@ -123,9 +123,7 @@ public sealed partial class RaftNode
         }
 
         ulong asked = _confirmedReads + (ulong)_pendingReads.Count;
-        ulong number = IsPlanted(Bug.AnyEchoConfirmsReads)
-            ? asked
-            : BinaryPrimitives.ReadUInt64LittleEndian(message.Context.Span);
+        ulong number = BinaryPrimitives.ReadUInt64LittleEndian(message.Context.Span);
         if (number > asked || number <= _readAcknowledgements.GetValueOrDefault(message.From))
         {
             return;

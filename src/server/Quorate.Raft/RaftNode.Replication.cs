@@ -159,12 +159,7 @@ public sealed partial class RaftNode
         }
 
         _acknowledged = (_term, last);
-        SendAfter(new Message
-        {
-            Type = MessageType.AppResp,
-            To = message.From,
-            Index = IsPlanted(Bug.WholeLogIsAcknowledged) ? _log.LastIndex : last,
-        });
+        SendAfter(new Message { Type = MessageType.AppResp, To = message.From, Index = last });
     }
 
     /// <summary>
@@ -241,8 +236,7 @@ public sealed partial class RaftNode
         }
 
         bool advanced = progress.Accept(message.Index);
-        if (!advanced && !(message.Index == progress.Match && progress.State == ProgressState.Probe
-            && !IsPlanted(Bug.StaysInProbe)))
+        if (!advanced && !(message.Index == progress.Match && progress.State == ProgressState.Probe))
         {
             return;
         }
@@ -290,8 +284,7 @@ public sealed partial class RaftNode
     private bool MaybeCommit()
     {
         ulong index = MajorityIndex();
-        if (index == ulong.MaxValue || index <= _log.Committed
-            || !(_log.Matches(index, _term) || IsPlanted(Bug.CommitsOlderTerms)))
+        if (index == ulong.MaxValue || index <= _log.Committed || !_log.Matches(index, _term))
         {
             return false;
         }
@@ -303,31 +296,9 @@ public sealed partial class RaftNode
     }
 
     /// <summary>The highest index that a majority of the voters has on disk.</summary>
-    private ulong MajorityIndex()
-    {
-        if (IsPlanted(Bug.LearnersCount))
-        {
-            return new MajorityConfig(_configuration.Members).CommittedIndex(_match);
-        }
+    private ulong MajorityIndex() => _configuration.Voters.CommittedIndex(_match);
 
-        if (IsPlanted(Bug.RemovedLeaderCounts))
-        {
-            var voters = new MajorityConfig(_configuration.Voters.Voters.Append(Id).Distinct());
-            return voters.CommittedIndex(id => id == Id ? _log.Durable : _match(id));
-        }
-
-        return _configuration.Voters.CommittedIndex(_match);
-    }
-
-    private ulong MatchOf(ulong id)
-    {
-        if (id == Id && IsPlanted(Bug.OwnCopyCountsAtOnce))
-        {
-            return _log.LastIndex;
-        }
-
-        return _progress.TryGetValue(id, out Progress? progress) ? progress.Match : 0;
-    }
+    private ulong MatchOf(ulong id) => _progress.TryGetValue(id, out Progress? progress) ? progress.Match : 0;
 
     private void BroadcastHeartbeat()
     {
@@ -343,7 +314,7 @@ public sealed partial class RaftNode
     {
         Type = MessageType.Heartbeat,
         To = member,
-        Commit = IsPlanted(Bug.HeartbeatCommitsAnything) ? _log.Committed : Math.Min(progress.Match, _log.Settled),
+        Commit = Math.Min(progress.Match, _log.Settled),
         Context = context,
     });
 
@@ -356,7 +327,7 @@ public sealed partial class RaftNode
     private void HandleHeartbeatResponse(Message message, Progress progress)
     {
         progress.RecentActive = true;
-        progress.FlowPaused &= progress.Inflights.IsFull && IsPlanted(Bug.FullWindowNeverDrains);
+        progress.FlowPaused = false;
         if (progress.Match < _log.LastIndex || progress.State == ProgressState.Probe)
         {
             SendAppend(message.From, progress, evenIfEmpty: true);
@@ -392,7 +363,7 @@ public sealed partial class RaftNode
     private bool TryRestore(Snapshot snapshot)
     {
         SnapshotMetadata metadata = snapshot.Metadata;
-        if (metadata.Index <= _log.Committed && !IsPlanted(Bug.SnapshotReplacesNewerState))
+        if (metadata.Index <= _log.Committed)
         {
             return false;
         }

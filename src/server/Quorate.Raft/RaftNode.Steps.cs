@@ -26,7 +26,7 @@ public sealed partial class RaftNode
         {
             // A proposal with a term is only for the leader of that term: its sender repeats it in later ones.
             bool isInTime = message.Term == 0 || (message.Term == _term && Role == RaftRole.Leader);
-            if (message.Entries.Count > 0 && (isInTime || IsPlanted(Bug.ProposalTermIsIgnored)))
+            if (message.Entries.Count > 0 && isInTime)
             {
                 TryPropose(message);
             }
@@ -103,14 +103,13 @@ public sealed partial class RaftNode
             return true;
         }
 
-        if (message.Type is MessageType.Heartbeat or MessageType.App && (_options.CheckQuorum || _options.PreVote)
-            && !IsPlanted(Bug.HigherTermIsNotTold))
+        if (message.Type is MessageType.Heartbeat or MessageType.App && (_options.CheckQuorum || _options.PreVote))
         {
             // The sender leads an older term. The answer makes it step down, so that a member that advanced its term while it was
             // isolated can rejoin.
             SendAfter(new Message { Type = MessageType.AppResp, To = message.From });
         }
-        else if (message.Type == MessageType.PreVote && !IsPlanted(Bug.PreVotesOfLowerTermsAreIgnored))
+        else if (message.Type == MessageType.PreVote)
         {
             Log($"{DescribeLog()} rejected {DescribeRequest(message)}");
             SendAfter(new Message { Type = MessageType.PreVoteResp, To = message.From, Term = _term, Reject = true });

@@ -73,7 +73,7 @@ public sealed partial class RaftNode
         }
 
         BecomeFollower(hardState.Term, 0);
-        _vote = IsPlanted(Bug.VoteIsForgottenAtRestart) ? 0 : hardState.Vote;
+        _vote = hardState.Vote;
         _handedHardState = HardState;
         _handedSoftState = (Role, _leader);
         string peers = string.Join(',', _configuration.Voters.Voters.Select(id => id.ToString("x")));
@@ -271,16 +271,14 @@ public sealed partial class RaftNode
             RebuildProgress();
         }
 
-        if (Role == RaftRole.Leader && _configuration.AutoLeave
-            && (_log.Applied >= _pendingConfIndex || IsPlanted(Bug.JointStateIsLeftTwice)))
+        if (Role == RaftRole.Leader && _configuration.AutoLeave && _log.Applied >= _pendingConfIndex)
         {
             // The proposal is dropped during a leadership transfer. It is then repeated when the next entry is applied.
             TryPropose([new Entry(0, 0, EntryType.ConfChangeV2, default)]);
         }
     }
 
-    private bool IsPromotable => _configuration.Voters.Contains(Id) && !_isLearner
-        && (_restoring.Count == 0 || IsPlanted(Bug.CampaignsWithPendingSnapshot));
+    private bool IsPromotable => _configuration.Voters.Contains(Id) && !_isLearner && _restoring.Count == 0;
 
     private void Reset(ulong term)
     {
@@ -311,7 +309,7 @@ public sealed partial class RaftNode
         new(new Inflights(_options.MaxInflightMessages, _options.MaxInflightBytes), Math.Max(_log.LastIndex, 1))
         {
             IsLearner = _configuration.IsLearner(member),
-            RecentActive = !IsPlanted(Bug.NewMemberCountsAsSilent),
+            RecentActive = true,
         };
 
     /// <summary>Sends a message without waiting for the disk. Fills in the term if the message type has one.</summary>

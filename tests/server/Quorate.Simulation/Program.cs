@@ -1,5 +1,4 @@
 using System.Globalization;
-using Quorate.Simulation.Bugs;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Runs;
 
@@ -7,6 +6,7 @@ const string Usage = """
     usage:
       --seeds N [--first-seed S]       Run N simulations, one per seed. By default the first seed is random and is printed.
       --minutes M [--first-seed S]     Run simulations with consecutive seeds for M minutes.
+          --until-found                Stop at the first seed that fails, and do not reduce its faults.
       --seed S                         Run the simulation for one seed, with these options:
           --only F,F                   Inject only the faults with these numbers, as a failure report lists them, or "none".
           --for SECONDS                Inject faults for this many virtual seconds.
@@ -17,19 +17,14 @@ const string Usage = """
                                        Make each file system call of a member fail once, in each possible way.
                                        With --minutes, fail randomly chosen calls for M minutes.
       --call NUMBER,FAILURE [--trace]  Make the file system call with this number fail in the given way, such as NoSpace.
-      --bugs all|frequent|rare|NAME,NAME [--seeds N] [--first-seed S] [--turn T]
-                                       Enable each deliberate bug in turn, and print the seed that detects it. Try its seed from
-                                       planted-bugs.md (unless S is given), then N others. T selects four of the bugs.
-      --bug NAME                       Enable one deliberate bug. Use with --seeds, --minutes, --seed, --calls or --call.
     """;
 
 var words = new Queue<string>(args);
 var options = new RunOptions(0);
 int seeds = 0, first = Random.Shared.Next(1, 1_000_000_000);
-int? turn = null;
 double minutes = 0;
-bool isTwice = false, isEveryCall = false;
-string? picture = null, bugs = null, bug = null, hunted = null;
+bool isTwice = false, isEveryCall = false, stopsAtFailure = false;
+string? picture = null;
 int Number() => int.Parse(words.Dequeue(), CultureInfo.InvariantCulture);
 while (words.TryDequeue(out string? word))
 {
@@ -72,17 +67,8 @@ while (words.TryDequeue(out string? word))
         case "--call" when words.Count > 0:
             options = options with { Seed = 1, Failing = FailingCall.Parse(words.Dequeue()) };
             break;
-        case "--bugs" when words.Count > 0:
-            bugs = words.Dequeue();
-            break;
-        case "--turn" when words.Count > 0:
-            turn = Number();
-            break;
-        case "--hunt" when words.Count > 0:
-            hunted = words.Dequeue();
-            break;
-        case "--bug" when words.Count > 0:
-            bug = words.Dequeue();
+        case "--until-found":
+            stopsAtFailure = true;
             break;
         default:
             Console.Error.WriteLine(Usage);
@@ -90,18 +76,6 @@ while (words.TryDequeue(out string? word))
     }
 }
 
-int? givenFirst = args.Contains("--first-seed") ? first : null;
-if (bugs is not null)
-{
-    return await new BugHunt(seeds == 0 ? 5000 : seeds, givenFirst).RunAsync(KnownSeed.Select(bugs, turn)) ? 0 : 1;
-}
-
-if (hunted is not null)
-{
-    return BugTrap.Run(hunted.Split(',').Select(Enum.Parse<Bug>), seeds, givenFirst);
-}
-
-Plant(bug is null ? Bug.None : Enum.Parse<Bug>(bug, ignoreCase: true));
 if (options.Seed != 0)
 {
     return Replay.Run(options, picture, isTwice);
@@ -113,5 +87,5 @@ if (isEveryCall)
 }
 
 var batch = new Batch(first, seeds > 0 ? seeds : minutes > 0 ? int.MaxValue : 20, minutes > 0 ? TimeSpan.FromMinutes(minutes)
-    : TimeSpan.MaxValue);
+    : TimeSpan.MaxValue, stopsAtFailure);
 return batch.Run() == 0 ? 0 : 1;

@@ -289,13 +289,6 @@ public sealed partial class Backend : IDisposable
             }
 
             long start = System.Diagnostics.Stopwatch.GetTimestamp();
-            if (IsPlanted(Bug.IndexIsCommittedApart))
-            {
-                using BoltWriteTransaction ahead = _database.BeginWrite();
-                ahead.Bucket(Buckets.Meta).Put(MetaKeys.ConsistentIndex, MetaKeys.Encode(_consistentIndex));
-                ahead.Commit();
-            }
-
             using (BoltWriteTransaction transaction = _database.BeginWrite())
             {
                 Write(batch, transaction);
@@ -354,9 +347,7 @@ public sealed partial class Backend : IDisposable
             _frozen = null;
             _current = new Batch();
             Reopen();
-            _consistentIndex = IsPlanted(Bug.IndexOfSnapshotIsForgotten)
-                ? _consistentIndex
-                : MetaKeys.Decode(ReadMeta(MetaKeys.ConsistentIndex));
+            _consistentIndex = MetaKeys.Decode(ReadMeta(MetaKeys.ConsistentIndex));
             _term = MetaKeys.Decode(ReadMeta(MetaKeys.Term));
         }
     }

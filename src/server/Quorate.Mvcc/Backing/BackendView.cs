@@ -58,8 +58,8 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null)
     {
         ArraySegment<byte> pending;
-        if (current.TryGetRow(main, sub, out pending) || (committing is not null
-            && !IsPlanted(Bug.ReadsMissWhatIsBeingCommitted) && committing.TryGetRow(main, sub, out pending)))
+        if (current.TryGetRow(main, sub, out pending)
+            || (committing is not null && committing.TryGetRow(main, sub, out pending)))
         {
             row = new Row(pending);
             return true;

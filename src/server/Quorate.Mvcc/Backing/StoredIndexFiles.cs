@@ -92,12 +92,12 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>Invalidates the files that would miss a change once a row is removed.</summary>
     public void RemoveRow(long main)
     {
-        if (main > _revision && !IsPlanted(Bug.StoredIndexOutlivesCompaction))
+        if (main > _revision)
         {
             _id = 0;
         }
 
-        if (Volatile.Read(ref _draft) is { } draft && main > draft.Revision && !IsPlanted(Bug.StoredIndexOutlivesCompaction))
+        if (Volatile.Read(ref _draft) is { } draft && main > draft.Revision)
         {
             draft.IsGivenUp = true;
         }

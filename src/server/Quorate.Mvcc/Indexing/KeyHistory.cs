@@ -183,8 +183,7 @@ internal sealed class KeyHistory(byte[] key)
     public Revision? RevisionAt(int position) =>
         position < Volatile.Read(ref _count) ? At(Volatile.Read(ref _later), position) : null;
 
-    private static bool IsKept(Revision last, long at) => !last.IsTombstone
-        || (last.Main == at && !IsPlanted(Bug.CompactionTakesItsTombstone) && !IsPlanted(Bug.RevisionFallsAfterCompaction));
+    private static bool IsKept(Revision last, long at) => !last.IsTombstone || last.Main == at;
 
     private Revision At(Revision[]? later, int index) => index == 0 ? _first : later![index - 1];
 

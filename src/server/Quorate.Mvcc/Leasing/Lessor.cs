@@ -111,7 +111,7 @@ public sealed class Lessor : IKeyLeases
                 throw EtcdErrors.LeaseNotFound;
             }
 
-            _backend.Delete(Buckets.Lease, MetaKeys.Encode((ulong)(IsPlanted(Bug.NegativeLeasesStay) ? Math.Abs(id) : id)));
+            _backend.Delete(Buckets.Lease, MetaKeys.Encode((ulong)id));
             ForgetRevoked();
             Owners.Remove(id);
             byte[][] keys = [.. lease.Keys.Order(ByteOrder.Instance)];

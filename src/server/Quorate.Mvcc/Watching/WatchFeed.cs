@@ -143,7 +143,7 @@ internal sealed class WatchFeed
     /// </summary>
     public void Sync(Watcher watcher)
     {
-        if ((watcher.Next > Hub.Dispatched && !watcher.StartsCompacted) || IsPlanted(Bug.WatchGapAtCatchUp))
+        if (watcher.Next > Hub.Dispatched && !watcher.StartsCompacted)
         {
             watcher.State = WatcherState.Synced;
             watcher.Group.Join(watcher);
@@ -183,7 +183,7 @@ internal sealed class WatchFeed
                 {
                     watcher.Next = revision + 1;
                 }
-                else if (!IsPlanted(Bug.SlowWatchersMissEvents))
+                else
                 {
                     MoveToCatchUp(watcher, Math.Max(watcher.Next, revision));
                 }

@@ -351,8 +351,7 @@ public sealed class WatchHub
             long from = _dispatched + 1;
             _queue.Clear();
             Volatile.Write(ref _dispatched, _keyspace.Revision);
-            idle = IsPlanted(Bug.WatchersMissSnapshots) ? []
-                : [.. _feeds.Values.Where(feed => feed.Backlog.AddGap(from, _dispatched))];
+            idle = [.. _feeds.Values.Where(feed => feed.Backlog.AddGap(from, _dispatched))];
         }
 
         idle.ForEach(feed => feed.Run());

@@ -317,7 +317,7 @@ public sealed class WatchStream : IDisposable
     {
         // Many watchers are checked in a turn, and not on the thread that has brought the request.
         yield return _watchers.Count / 16;
-        if (_watchers.Count > 0 && (Watchers.All(watcher => watcher.IsAt(revision)) || IsPlanted(Bug.ProgressRunsAhead)))
+        if (_watchers.Count > 0 && Watchers.All(watcher => watcher.IsAt(revision)))
         {
             Queue.AddAnswer(new WatchOutput { WatchId = -1, Revision = revision });
         }

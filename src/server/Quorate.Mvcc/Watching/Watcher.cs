@@ -60,7 +60,7 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     /// <summary>Returns those events of its route that it wants and has not received yet; null if there are none.</summary>
     public EventList? Select(EventList events)
     {
-        long next = IsPlanted(Bug.FutureWatchersHearThePast) && State == WatcherState.Synced ? 0 : Next;
+        long next = Next;
         if (events.Count == 0 || events[^1].Revision < next)
         {
             return null;

@@ -69,13 +69,13 @@ public sealed class RaftLog
     /// down as soon as it learns of its removal. If this member then crashed and restarted with the old configuration, it would
     /// wait forever for the vote of the removed member.
     /// </summary>
-    public ulong Settled => IsCommitToBeSynced && !IsPlanted(Bug.RemovalIsToldEarly) ? _changes[0] - 1 : Committed;
+    public ulong Settled => IsCommitToBeSynced ? _changes[0] - 1 : Committed;
 
     /// <summary>Whether a configuration change is committed but the commit index that covers it is not yet durable.</summary>
     public bool IsCommitToBeSynced => _changes.Count > 0 && _changes[0] <= Committed;
 
     /// <summary>The last entry that may be applied: it is committed, and durable on this member.</summary>
-    private ulong Applicable => IsPlanted(Bug.OwnCopyCountsAtOnce) ? Committed : Math.Min(Settled, Durable);
+    private ulong Applicable => Math.Min(Settled, Durable);
 
     /// <summary>The last entry handed to the host for applying.</summary>
     public ulong Applying { get; private set; }
@@ -177,11 +177,6 @@ public sealed class RaftLog
             {
                 Append(entries[i]);
             }
-        }
-
-        if (entries.Count > 0 && IsPlanted(Bug.MatchingTailIsCut))
-        {
-            Truncate(entries[^1].Index + 1);
         }
     }
 
@@ -396,7 +391,7 @@ public sealed class RaftLog
     {
         foreach (OutstandingAppend append in _outstanding)
         {
-            append.LastIndex = IsPlanted(Bug.LateAnswerOfDiskCounts) ? append.LastIndex : Math.Min(append.LastIndex, above);
+            append.LastIndex = Math.Min(append.LastIndex, above);
         }
     }
 

@@ -149,7 +149,7 @@ public sealed class Progress(Inflights inflights, ulong next)
                 return false;
             }
 
-            Next = Math.Max(Math.Min(rejected, hint + 1), IsPlanted(Bug.NextFallsToMatch) ? 1 : Match + 1);
+            Next = Math.Max(Math.Min(rejected, hint + 1), Match + 1);
             FlowPaused = false;
         }
 

@@ -271,8 +271,7 @@ internal sealed class Applier : Worker
                     $"entry {entry.Index} is of a type that no etcd member may propose: {entry.Type}");
         }
 
-        if (hasEffects && !(IsPlanted(Bug.IndexStaysWithoutKeys) && entry is { Type: EntryType.Normal, Data.Length: > 0 }
-            && EntryPayload.Parse(entry.Data) is { Put: null, Txn: null, DeleteRange: null }))
+        if (hasEffects)
         {
             _backend.SetConsistentIndex(entry.Index, entry.Term);
         }

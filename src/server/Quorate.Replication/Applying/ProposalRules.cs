@@ -100,7 +100,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     private static bool HasLimits(TxnRequest txn) => VisitLimit.AppliesTo(txn) || KeptValueLimit.AppliesTo(txn);
 
     /// <summary>Whether the cluster may have members before 3.7. All later ones follow the same rules.</summary>
-    private static bool HasOldMembers(ClusterView cluster) => !cluster.IsAtLeast(7) && !IsPlanted(Bug.ProposerIgnoresOldPatches);
+    private static bool HasOldMembers(ClusterView cluster) => !cluster.IsAtLeast(7);
 
     /// <summary>Whether the predicate holds for any operation of a transaction, including nested transactions.</summary>
     private static bool Any(TxnRequest txn, Func<RequestOp, bool> predicate) => Any(txn.Success, predicate)

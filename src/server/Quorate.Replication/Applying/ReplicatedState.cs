@@ -65,7 +65,7 @@ internal sealed class ReplicatedState
     /// </summary>
     public void Restore(Snapshot snapshot, string databasePath)
     {
-        Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), ReloadAuth);
+        Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), () => Auth.Reload(Backend));
         Alarms.Reload();
         MembershipHistory.Reload(Cluster, Backend, snapshot);
     }
@@ -90,14 +90,6 @@ internal sealed class ReplicatedState
         {
             throw new MemberFailedException(
                 $"database file ({Backend.Path} index {Backend.ConsistentIndex}) does not match with snapshot (index {index})");
-        }
-    }
-
-    private void ReloadAuth()
-    {
-        if (!IsPlanted(Bug.AuthIsNotReloaded))
-        {
-            Auth.Reload(Backend);
         }
     }
 }

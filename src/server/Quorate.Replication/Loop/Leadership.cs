@@ -67,7 +67,7 @@ internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner 
             // A Go leader confirms renewals without a quorum until it steps down, for up to two election timeouts. It counts on
             // the election to take one of them, but an early election takes no time.
             bool mayFollowGo = node.ConfState.Voters.Any(id => id != node.Id && !local.Transport.HonoursProposalTerms(id));
-            leases.Promote((mayFollowGo && !IsPlanted(Bug.FailoverIgnoresGoRenewals) ? 2 : 1) * local.Options.ElectionTimeout);
+            leases.Promote((mayFollowGo ? 2 : 1) * local.Options.ElectionTimeout);
             NoteConfiguration();
             owner.BeginLeading();
             local.AnnounceLeader();
@@ -84,7 +84,7 @@ internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner 
     }
 
     public void UpdateCanReadLocally() => _state.CanReadLocally = _isAlone && node.Role == RaftRole.Leader
-        && _leaderEntryApplied && (node.LogEntries.Applied >= _committedAtChange || IsPlanted(Bug.LastMemberReadsTooEarly));
+        && _leaderEntryApplied && node.LogEntries.Applied >= _committedAtChange;
 
     private static string DescribeLeaderChange(ulong before, ulong now) => (before, now) switch
     {

@@ -108,7 +108,7 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
     public void RepeatLost(ulong term)
     {
         List<PendingProposal> lost = [.. _table.All.Where(proposal => proposal.WasProposed && proposal.ProposedInTerm < term
-            && (proposal.IsBoundToTerm || (proposal.Number > 0 && IsPlanted(Bug.RepeatsUnboundProposals))))];
+            && proposal.IsBoundToTerm)];
         lost.Sort((one, other) => one.Number.CompareTo(other.Number));
         foreach (PendingProposal proposal in lost)
         {
@@ -122,7 +122,7 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
     {
         foreach (PendingProposal proposal in _table.All)
         {
-            proposal.IsBoundToTerm &= IsPlanted(Bug.RepeatsAfterSnapshot);
+            proposal.IsBoundToTerm = false;
         }
     }
 }

@@ -49,7 +49,7 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     public void Compact()
     {
         RaftLog log = node.LogEntries;
-        if (log.Bytes > _options.MaxEntryBytes && !IsPlanted(Bug.LogWaitsForSnapshots))
+        if (log.Bytes > _options.MaxEntryBytes)
         {
             log.Compact(log.FindCompaction(_options.MaxEntryBytes / 2));
         }

@@ -301,7 +301,7 @@ internal sealed class MemberLoop : Worker
     private void HandleLeaderEntry(ulong term)
     {
         // Later empty entries of a term stand for refused configuration changes.
-        if (_calls.NoteLeaderEntry(term) || IsPlanted(Bug.RefusedChangeRestartsLeases))
+        if (_calls.NoteLeaderEntry(term))
         {
             _reads.Retry(now: true);
             _proposals.RepeatLost(term);

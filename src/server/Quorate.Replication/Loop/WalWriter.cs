@@ -101,9 +101,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
                     // older snapshot, and entries would be missing between that one and these.
                     snapshots.Save(snapshot);
                     Save(snapshot.Metadata);
-                    bool isLate = IsPlanted(Bug.CommitIndexFollowsEntries);
-                    Write(isLate ? null : append.HardState, []);
-                    Write(isLate ? append.HardState : null, append.Entries);
+                    Write(append.HardState, []);
+                    Write(null, append.Entries);
                 }
                 else
                 {
@@ -124,7 +123,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             }
         }
 
-        if (mustSync && !IsPlanted(Bug.AnswersBeforeSync))
+        if (mustSync)
         {
             Sync();
         }
@@ -136,10 +135,10 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             log.ReleaseTo(_saved);
         }
 
-        if (_recorded > 0 || IsPlanted(Bug.ReceivedDatabaseGoesTooEarly))
+        if (_recorded > 0)
         {
             // The applier still needs the databases of received snapshots that it has not installed.
-            snapshots.RemoveDatabasesBefore(Math.Max(_recorded, IsPlanted(Bug.ReceivedDatabaseGoesTooEarly) ? _saved : 0));
+            snapshots.RemoveDatabasesBefore(_recorded);
         }
 
         Acknowledge();
@@ -154,7 +153,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
         }
 
         DiskCheck?.Writing(bytes, start);
-        log.Append(IsPlanted(Bug.VoteIsNotWritten) && state is { } voted ? voted with { Vote = 0 } : state, entries);
+        log.Append(state, entries);
         Metrics.WalWrite.Observe(time.GetElapsedTime(start));
     }
 

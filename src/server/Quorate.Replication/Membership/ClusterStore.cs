@@ -252,11 +252,7 @@ public sealed class ClusterStore
                 members[change.NodeId] = isPromotion
                     ? members[change.NodeId] with { IsLearner = false }
                     : member! with { Id = change.NodeId, IsLearner = change.Type == ConfChangeType.AddLearnerNode };
-                if (!(isPromotion && IsPlanted(Bug.PromotionIsNotStored)))
-                {
-                    Store(members[change.NodeId]);
-                }
-
+                Store(members[change.NodeId]);
                 break;
         }
 

@@ -45,7 +45,6 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 
     /// <summary>Whether two members are known to have different histories. Null stands for a member without one.</summary>
     public static bool Differ(History? one, History? other) => one is not null && other is not null
-        && !IsPlanted(Bug.HistoriesAreNotCompared)
         && (one.Origin != other.Origin || Conflict(one.Source, other.Source) || Conflict(one.Run, other.Run));
 
     /// <summary>Parses the result of <see cref="ToString"/>; returns null for any other text.</summary>

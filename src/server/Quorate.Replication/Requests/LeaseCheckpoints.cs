@@ -33,8 +33,7 @@ internal sealed class LeaseCheckpoints(MemberContext local, Lessor leases, Propo
         {
             // A checkpoint may be in flight. Before the first of a term, peers may have one that this member lost in a restart.
             bool isInDoubt = local.Options.LeaseCheckpoint && ttl > _interval.TotalSeconds
-                && !(_newest.Term == term && _newest.IsApplied is { IsCompletedSuccessfully: true, Result: true })
-                && !IsPlanted(Bug.CheckpointUndoesRenewal);
+                && !(_newest.Term == term && _newest.IsApplied is { IsCompletedSuccessfully: true, Result: true });
             return isInDoubt || leases.HasCheckpoint(id) ? ProposeAsync([(id, 0)], term) : Task.FromResult(true);
         }
     }

@@ -34,13 +34,12 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();
 
         // Renew on arrival too, so that the lease does not expire during the wait. An unknown one may have an unapplied grant.
-        bool isKnown = !IsPlanted(Bug.RenewalsWaitForApplier) && leases.IsPrimary && leases.Renew(id, out _) is not null;
+        bool isKnown = leases.IsPrimary && leases.Renew(id, out _) is not null;
         try
         {
             // A former leader must not confirm a lease that the new leader may have ended.
             long? only = isKnown && _options.FastLeaseKeepAlive ? id : null;
-            await (IsPlanted(Bug.DeposedLeaderRenewsLeases) ? default : reads.WaitBrieflyAsync(only, cancellation))
-                .ConfigureAwait(false);
+            await reads.WaitBrieflyAsync(only, cancellation).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
         {

@@ -48,7 +48,7 @@ internal sealed class MembershipCheck(MemberContext local)
     /// </summary>
     public EtcdException? CheckProposed(RaftNode node, ConfChangeV2 change)
     {
-        if (change.Changes is not [ConfChangeSingle single] || IsPlanted(Bug.ChangesAreCheckedBeforeTheyWait))
+        if (change.Changes is not [ConfChangeSingle single])
         {
             return null;
         }

@@ -32,7 +32,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
         }
 
         double share = (double)progress.Match / Math.Max(1, node.LogEntries.Durable);
-        return progress.IsLearner && share < ReadyShare && !IsPlanted(Bug.PromotesWhoNeverStarted)
+        return progress.IsLearner && share < ReadyShare
             ? NotReady($"the learner has {progress.Match} of {node.LogEntries.Durable} entries: check that it is up, and retry")
             : null;
     }
@@ -116,11 +116,6 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     /// <param name="committed">The commit index at the time of the request.</param>
     private async Task<EtcdException?> CheckAliveAsync(ClusterMember learner, ulong committed, CancellationToken cancellation)
     {
-        if (IsPlanted(Bug.PromotesDeadLearner) || IsPlanted(Bug.PromotesWhoNeverStarted))
-        {
-            return null;
-        }
-
         MemberOptions options = local.Options;
         long start = options.Time.GetTimestamp();
         bool hasCaughtUp;

@@ -189,7 +189,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
                 };
             }
 
-            if (found.Name == options.Name && member.HasPublished && !IsPlanted(Bug.EmptyMemberTrustsSilence))
+            if (found.Name == options.Name && member.HasPublished)
             {
                 throw Refusals.AlreadyStarted(member.Id, options);
             }

@@ -50,7 +50,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
     public bool TryHold(Message message)
     {
-        if (!(IsNewcomer || IsSoleFounder) || IsPlanted(Bug.EmptyMemberTrustsSilence))
+        if (!(IsNewcomer || IsSoleFounder))
         {
             return false;
         }
@@ -69,7 +69,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     /// <summary>Handles a request with this member's cluster id from a server that is not one of its peers.</summary>
     public void CheckUnknownPeer(ulong id, IReadOnlyList<string> urls)
     {
-        if (IsSoleFounder && !IsPlanted(Bug.EmptyMemberTrustsSilence))
+        if (IsSoleFounder)
         {
             Ask(id, urls, message: null);
         }

@@ -27,8 +27,7 @@ internal sealed class LeaderWatchdog(MemberContext local)
             _lastProgress = _time.GetTimestamp();
         }
 
-        bool isStuck = _time.GetElapsedTime(_lastProgress) >= StuckElections * local.Options.ElectionTimeout
-            && !IsPlanted(Bug.StuckLeaderStays);
+        bool isStuck = _time.GetElapsedTime(_lastProgress) >= StuckElections * local.Options.ElectionTimeout;
         string? fault = local.Divergence.Reason is null ? null : "has diverged";
         fault = isStuck ? "applies no entries" : fault;
         if (node.Role != RaftRole.Leader || node.Transferee != 0 || (fault is null && !local.Disk.IsFull))

@@ -35,9 +35,7 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
             {
                 // After a pause of the process, a new leader may have renewed the leases. So confirm the leadership, and propose
                 // only in the term in which they were found expired (spec 08 §21, B-36).
-                await (IsPlanted(Bug.DeposedLeaderEndsLeases)
-                    ? new ValueTask(local.Options.Time.PauseAsync(local.Options.HeartbeatInterval, local.Ending))
-                    : reads.WaitAsync(local.Ending)).ConfigureAwait(false);
+                await reads.WaitAsync(local.Ending).ConfigureAwait(false);
             }
             catch (Exception error) when (error is EtcdException or OperationCanceledException)
             {
@@ -47,7 +45,7 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
             local.Options.Metrics.ExpiredLeases.Add(ids.Count);
             await Task.WhenAll(ids.Select(id => proposer.TryProposeAsync(
                 new InternalRaftRequest { LeaseRevoke = new LeaseRevokeRequest { ID = id }, Header = stores.Auth.HeaderOfRoot() },
-                IsPlanted(Bug.DeposedLeaderEndsLeases) ? 0 : term))).ConfigureAwait(false);
+                term))).ConfigureAwait(false);
             isFull = ids.Count == ExpiriesAtOnce;
         }
     }

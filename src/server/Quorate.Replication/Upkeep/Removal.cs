@@ -53,7 +53,7 @@ internal sealed class Removal(MemberContext local)
 
         try
         {
-            bool isConfirmed = IsPlanted(Bug.StrangerRemovesMember) || await IsConfirmedAsync(local.Ending).ConfigureAwait(false);
+            bool isConfirmed = await IsConfirmedAsync(local.Ending).ConfigureAwait(false);
             await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
@@ -83,7 +83,7 @@ internal sealed class Removal(MemberContext local)
     /// <param name="linger">How long it answers its peers in any case.</param>
     public async Task EndAsync(TimeSpan linger)
     {
-        if (IsPlanted(Bug.RemovedMemberStays) || !local.Lifetime.TrySetRemoved())
+        if (!local.Lifetime.TrySetRemoved())
         {
             return;
         }
@@ -92,8 +92,7 @@ internal sealed class Removal(MemberContext local)
         {
             // Ask at once: the others may have been stopped by the time that the lingering ends.
             Task lingering = _time.PauseAsync(linger, local.Ending);
-            bool isKnown = IsPlanted(Bug.RemovedMemberLeavesAtOnce)
-                || await WaitUntilKnownAsync(lingering, local.Ending).ConfigureAwait(false);
+            bool isKnown = await WaitUntilKnownAsync(lingering, local.Ending).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
             if (_successor is not null && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {

@@ -113,7 +113,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
         int active = local.Cluster.Sorted.Count(peer => peer.Id != local.Id && local.Transport.ActiveSince(peer.Id) is not null);
         if (active > 1)
         {
-            int forward = IsPlanted(Bug.StartIsTooHasty) ? 2 * _options.ElectionTicks : _options.ElectionTicks - 2;
+            int forward = _options.ElectionTicks - 2;
             _log.Info("initialized peer connections; fast-forwarding election ticks", _log.Local, ("forward-ticks", forward),
                 ("forward-duration", forward * _options.HeartbeatInterval), ("election-ticks", _options.ElectionTicks),
                 ("election-timeout", _options.ElectionTimeout), ("active-remote-members", active));

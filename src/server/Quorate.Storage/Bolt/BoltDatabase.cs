@@ -403,11 +403,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal void Commit(BoltMeta next, PageChanges changes)
     {
         long needed = (long)next.HighWater * PageSize;
-
-        if (!IsPlanted(Bug.MetaIsWrittenBeforePages))
-        {
-            Sync();
-        }
+        Sync();
 
         var meta = new byte[PageSize];
         ulong place = next.Transaction % 2;

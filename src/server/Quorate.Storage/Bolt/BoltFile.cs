@@ -105,7 +105,7 @@ internal static class BoltFile
     /// </summary>
     public static void RewriteMeta(IFile file, BoltMeta newest, BoltOptions options)
     {
-        if (options.ReadOnly || options.UnsafeNoSync || IsPlanted(Bug.LastCommitIsTrusted))
+        if (options.ReadOnly || options.UnsafeNoSync)
         {
             return;
         }

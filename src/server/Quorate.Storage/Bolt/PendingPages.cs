@@ -80,7 +80,7 @@ internal sealed class PendingPages(ulong opened, Func<ulong[]> openStates)
     private void Release()
     {
         // Ask under the lock. An earlier list could lack a reader of a state whose pages were added since.
-        ulong[] open = IsPlanted(Bug.PagesAreReusedTooEarly) ? [] : openStates();
+        ulong[] open = openStates();
         foreach (ulong state in _byState.Keys.ToArray())
         {
             int place = Array.BinarySearch(open, state), older = ~place - 1;

@@ -41,11 +41,6 @@ internal static class WalRepair
     /// </summary>
     public static bool RewriteLastBatch(IFile segment, WalReader read)
     {
-        if (IsPlanted(Bug.LastBatchIsTrusted))
-        {
-            return true;
-        }
-
         var chunk = new byte[(int)Math.Min(read.Offset - read.LastBatch, 1024 * 1024)];
         for (long offset = read.LastBatch; offset < read.Offset; offset += chunk.Length)
         {

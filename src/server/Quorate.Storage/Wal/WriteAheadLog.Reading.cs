@@ -57,7 +57,7 @@ public sealed partial class WriteAheadLog
                 };
                 return (log, new WalContents(reading.Metadata!, reading.State, reading.Entries, repaired));
             }
-            catch (WalTornException torn) when (!repaired && !IsPlanted(Bug.TornLogIsRefused))
+            catch (WalTornException torn) when (!repaired)
             {
                 WalRepair.RemoveTornRecord(files, segments[^1].Item2, torn.Offset);
                 repaired = true;

@@ -96,7 +96,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         RangeResponse read = await _caller.Read(member, new RangeRequest
         {
             Key = key,
-            Serializable = operation.Kind != OperationKind.Read || IsPlanted(Bug.ReadsAreStale),
+            Serializable = operation.Kind != OperationKind.Read,
             Revision = operation.Kind == OperationKind.ReadInThePast ? operation.AtRevision : 0,
         });
         operation.Revision = read.Header.Revision;

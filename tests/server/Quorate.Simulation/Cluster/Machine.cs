@@ -44,7 +44,7 @@ public sealed partial class Machine
         _upgrades = new Random(~seed);
         _version = cluster.Settings.FirstVersion;
         _offset = TimeSpan.FromSeconds(_random.Next(100));
-        _disk = new SimulatedDisk(_random.Next()) { LiesAboutSync = IsPlanted(Bug.DisksLieAboutSync) };
+        _disk = new SimulatedDisk(_random.Next());
         Clock = new VirtualClock(cluster.Scheduler, rate, _offset);
         Files = _disk.Mount();
     }

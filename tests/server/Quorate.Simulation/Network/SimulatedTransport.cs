@@ -316,8 +316,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     internal void Receive(int from, Message message, History? history)
     {
         // A server rejects messages that are addressed to another member or that come from a removed one (spec 08 §3.3).
-        if (!IsStopped && _handler is { } handler && machine.Member is { } member
-            && (message.To == member.Id || IsPlanted(Bug.TakesMessagesOfOthers)))
+        if (!IsStopped && _handler is { } handler && machine.Member is { } member && message.To == member.Id)
         {
             if (handler.IsRemoved(message.From))
             {

@@ -5,9 +5,11 @@ using Quorate.Simulation.Reporting;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>Runs the simulation with many seeds, one after another, and prints statistics.</summary>
-internal sealed class Batch(int first, int seeds, TimeSpan time)
+/// <param name="stopsAtFailure">Whether to stop at the first seed that fails, without reducing its faults.</param>
+internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFailure)
 {
     private const int MostFailures = 3;
+    private const int ExitCodeOfHang = 3;
 
     private static readonly TimeSpan s_reportInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMinutes(3);
@@ -33,7 +35,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         string count = seeds == int.MaxValue ? $"as many seeds as {time.TotalSeconds} s have room for" : $"{seeds} seeds";
         Console.WriteLine($"first seed {first}, {count}");
         TimeSpan told = TimeSpan.Zero;
-        for (int seed = first; _done < seeds && _watch.Elapsed < time && _failed < MostFailures; seed++)
+        for (int seed = first; _done < seeds && _watch.Elapsed < time && _failed < (stopsAtFailure ? 1 : MostFailures); seed++)
         {
             Run(seed);
             if (_watch.Elapsed - told >= s_reportInterval)
@@ -68,7 +70,10 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         {
             _failed++;
             Console.WriteLine($"seed {seed} FAILED: {failure.Message}");
-            Replay.Explain(Shrinker.Shrink(seed, failure.Message));
+            if (!stopsAtFailure)
+            {
+                Replay.Explain(Shrinker.Shrink(seed, failure.Message));
+            }
         }
 
         _done++;
@@ -97,7 +102,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time)
         if (Environment.CpuUsage.TotalTime > limit)
         {
             Console.WriteLine($"seed {seed} FAILED: it does not end");
-            Environment.Exit(1);
+            Environment.Exit(ExitCodeOfHang);
         }
     }
 }

@@ -48,7 +48,7 @@ internal static class Shrinker
     }
 
     /// <summary>Runs a seed and returns its failure message; null if it passes.</summary>
-    public static string? Failure(RunOptions options)
+    private static string? Failure(RunOptions options)
     {
         try
         {
