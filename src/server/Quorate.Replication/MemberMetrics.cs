@@ -88,7 +88,7 @@ public sealed partial class MemberMetrics
             "Unix time since which a part of the member makes no progress; 0 if it does.", ["part"],
             () => Stall.Parts.Select(part => (new[] { part }, StalledSince(member, part))));
         _registry.Gauge("quorate_cluster_failure_tolerance",
-            "How many more voters the cluster can lose, as this member sees it; -1 without a leader.",
+            "How many more voters the cluster can lose, as this member sees it; -1 without a leader or progress.",
             () => member.Verdict.FailureTolerance);
         _registry.Gauge("quorate_cluster_voters", "Members of the cluster that vote.", () => member.Verdict.Voters);
         _registry.Gauges("quorate_cluster_concerns", "Things in the cluster that need attention, as this member sees it.",

@@ -1,20 +1,42 @@
 using System.ComponentModel;
+using Quorate.Server.Operations;
 
 namespace Quorate.Server.Replication;
 
-/// <summary>A part of the member that has not finished a single step for five election timeouts.</summary>
+/// <summary>A part of the member that has work, and has finished none for five election timeouts and at least 5 s.</summary>
 /// <param name="Part">One of <see cref="Parts"/>; also the name of the check in <c>/readyz</c>.</param>
-/// <param name="Task">The thread that makes no progress.</param>
-/// <param name="Duration">How long the step has lasted.</param>
+/// <param name="Task">The thread or the stage of a write that makes no progress.</param>
+/// <param name="Duration">The time since its last progress.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record Stall(string Part, string Task, TimeSpan Duration)
 {
-    /// <summary>
-    /// disk: a write or sync does not return. log_output: the reader of the log has stopped reading. progress: consensus or the
-    /// applier is stuck.
-    /// </summary>
-    public static IReadOnlyList<string> Parts { get; } = ["disk", "log_output", "progress"];
+    internal const string Disk = "disk";
+    internal const string LogOutput = "log_output";
+    internal const string Progress = "progress";
 
-    /// <summary>Whether the step may rightly take long, as a large deletion or the installation of a snapshot may.</summary>
-    internal bool IsExpected { get; init; }
+    // The tasks that are stages of a write.
+    internal const string Commit = "commit";
+    internal const string Apply = "apply";
+    internal const string Dispatch = "dispatch";
+
+    /// <summary>
+    /// disk: a write or sync does not return. log_output: the reader of the log has stopped reading. progress: entries are not
+    /// committed, applied or dispatched to watchers.
+    /// </summary>
+    public static IReadOnlyList<string> Parts { get; } = [Disk, LogOutput, Progress];
+
+    /// <summary>Whether restarting this member would cure it. That is not so for a disk, other members or a long entry.</summary>
+    internal bool NeedsRestart { get; init; }
+
+    internal string Symptom =>
+        $"{Task} has made no progress for {GoDuration.Format(TimeSpan.FromSeconds((long)Duration.TotalSeconds))}";
+
+    internal string Remedy => this switch
+    {
+        { NeedsRestart: true } => "If this persists, restart it",
+        { Part: Disk } => "Check its disk for errors, free space and I/O limits",
+        { Part: LogOutput } => "Unblock the program that reads its log",
+        { Task: Commit } => "Check the disks of the other voters, and the network between them",
+        _ => "Wait if it applies a large request or a snapshot; otherwise check its disk",
+    };
 }

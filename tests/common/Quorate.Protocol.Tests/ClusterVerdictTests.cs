@@ -83,6 +83,26 @@ public sealed class ClusterVerdictTests
         Assert.Equal([fault, shared, new(ConcernKind.Other, 0, "later")], new ClusterVerdict(members, true).Concerns);
     }
 
+    /// <param name="cuts">Pairs of indexes: the first member cannot call the second.</param>
+    [Theory]
+    [InlineData("RRR", "12 21", 0)]
+    [InlineData("RRR", "12", 0)]
+    [InlineData("RRRr", "13 31", 1)]
+    [InlineData("RRRRR", "12", 2)]
+    [InlineData("RRRRR", "12 13 23", 1)]
+    [InlineData("RRRRR", "13 14 23 24", 0)]
+    [InlineData("RRRRD", "04 14 24 34", 1)]
+    public void Voters_that_cannot_reach_each_other_are_no_spare_quorum(string members, string cuts, int tolerance)
+    {
+        MemberObservation[] observed = [.. members.Select((letter, index) => Member(letter, index) with
+        {
+            Findings = [.. cuts.Split(' ').Where(cut => cut[0] - '0' == index)
+                .Select(cut => new Concern(ConcernKind.PeerUnreachable, Member('R', cut[1] - '0').Id, cut))],
+        })];
+
+        Assert.Equal(tolerance, new ClusterVerdict(observed, true).FailureTolerance);
+    }
+
     /// <param name="letter">The first letter of a MemberCondition, such as R for Running; lower case for a learner.</param>
     private static MemberObservation Member(char letter, int index)
     {

@@ -3,6 +3,7 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client.Tests;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Tools.Tests;
 
@@ -77,6 +78,22 @@ public sealed class EndpointCommandTests : IAsyncLifetime
         Assert.Equal((0, ""), (code, error));
     }
 
+    /// <param name="kind">What the member reports; null for Go etcd, which lacks the service.</param>
+    [Theory]
+    [InlineData(ConcernKind.MemberStalled, 1)]
+    [InlineData(ConcernKind.SlowDisk, 0)]
+    [InlineData(null, 0)]
+    public async Task Endpoint_health_fails_for_a_member_that_reports_a_stall(ConcernKind? kind, int expected)
+    {
+        await using FakeServer member =
+            await FakeServer.StartAsync(new FakeEtcd.Keys(new()), new Statuses(isLearner: false), new Reports(kind));
+
+        (int code, _, string error) = await InProcessEtcdctl.RunAsync(
+            [$"--endpoints={member.Endpoint}", "--dial-timeout=60s", "--command-timeout=60s", "endpoint", "health"]);
+
+        Assert.Equal((expected, expected == 1), (code, error.Contains("its finding", StringComparison.Ordinal)));
+    }
+
     private static IEnumerable<string> EndpointsIn(string output) =>
         output.TrimEnd().Split('\n').Select(row => row.Split(',')[0]);
 
@@ -95,6 +112,14 @@ public sealed class EndpointCommandTests : IAsyncLifetime
             });
     }
 
+    private sealed class Reports(ConcernKind? kind) : Contacts.ContactsBase
+    {
+        public override Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context) =>
+            kind is { } found
+                ? Task.FromResult(new ContactListResponse { Findings = { new Concern(found, 1, "its finding").ToFinding() } })
+                : base.ContactList(request, context);
+    }
+
     private sealed class LearnerLogins : Protocol.Auth.AuthBase
     {
         public override Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context) =>
@@ -103,6 +128,9 @@ public sealed class EndpointCommandTests : IAsyncLifetime
 
     private sealed class Statuses(bool isLearner) : Maintenance.MaintenanceBase
     {
+        public override Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context) =>
+            Task.FromResult(new AlarmResponse());
+
         public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
             context.RequestHeaders.GetValue("token") == "token of root"
                 ? Task.FromResult(new StatusResponse { Header = new(), IsLearner = isLearner, Notices = { Notice } })

@@ -124,6 +124,17 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task Member_status_exits_with_code_8_if_the_leader_commits_nothing()
+    {
+        _contacts.Response = new() { Header = s_header, IsCommitStalled = true };
+
+        (int code, string output, _) = await RunAsync("member status");
+
+        Assert.Equal(8, code);
+        Assert.Contains("The cluster makes no progress.\n- There is a leader, but", output, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(7, true, "can lose 1 more member")]
     [InlineData(7, false, "cannot lose a member")]

@@ -32,8 +32,8 @@ public sealed class ClusterVerdict
     /// <summary>The number of voters that the cluster needs.</summary>
     public int Quorum => Majority.Of(Voters);
 
-    /// <summary>How many more voters the cluster can lose and still work; -1 if it has no leader.</summary>
-    public int FailureTolerance => HasLeader ? Math.Max(0, VotersUp - Quorum) : -1;
+    /// <summary>How many more voters the cluster can lose, whichever they are; -1 without a leader or progress.</summary>
+    public int FailureTolerance => HasLeader && !IsStalled ? Tolerance.Of(this) : -1;
 
     /// <summary>What needs attention. Faults come first.</summary>
     public IReadOnlyList<Concern> Concerns { get; private set; }
@@ -41,11 +41,19 @@ public sealed class ClusterVerdict
     /// <summary>The verdict in words that continue "The cluster", such as "can lose 1 more member".</summary>
     public string Summary => FailureTolerance switch
     {
+        < 0 when HasLeader => "makes no progress",
         < 0 => VotersUp < Quorum ? "has no quorum" : "has no leader",
         0 => "cannot lose a member",
         1 => "can lose 1 more member",
         _ => $"can lose {FailureTolerance} more members",
     };
+
+    /// <summary>
+    /// Whether writes do not complete in spite of a leader. If that one does not report its progress, as Go etcd does not, the
+    /// followers show it. Voters that only fail to apply entries still acknowledge them.
+    /// </summary>
+    internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
+        && ((member.IsCommitStalled && (member.IsLeader || VotersUp < Quorum)) || (member.IsApplyStalled && VotersUp == 0)));
 
     public override string ToString() => Summary;
 

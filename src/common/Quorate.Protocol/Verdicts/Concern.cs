@@ -56,6 +56,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.Unprotected => "unprotected",
         ConcernKind.SlowDisk => "slow_disk",
         ConcernKind.SlowLink => "slow_link",
+        ConcernKind.NoProgress => "no_progress",
+        ConcernKind.MemberStalled => "member_stalled",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

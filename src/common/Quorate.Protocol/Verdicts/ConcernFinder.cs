@@ -6,6 +6,12 @@ internal static class ConcernFinder
     public static IReadOnlyList<Concern> Find(ClusterVerdict cluster, IEnumerable<string> alarms)
     {
         List<Concern> found = cluster.HasLeader ? [] : [WithoutLeader(cluster)];
+        if (cluster.IsStalled)
+        {
+            found.Add(new Concern(ConcernKind.NoProgress, 0, "There is a leader, but writes do not complete. Check the disks of "
+                + "the voters, and whether large packets pass between them"));
+        }
+
         found.AddRange(cluster.Members.Where(member => !member.IsUp).Select(member => Absent(cluster, member)));
         found.AddRange(cluster.Members.Where(member => member.HasDiverged).Select(member =>
             new Concern(ConcernKind.Diverged, member.Id, $"{member.Label} serves no clients, because its keys differ from those "
@@ -40,8 +46,8 @@ internal static class ConcernFinder
             found.Add(rotation);
         }
 
-        // The remaining advice changes the membership, which needs a leader.
-        if (!cluster.HasLeader)
+        // The remaining advice changes the membership, which needs a commit.
+        if (cluster.FailureTolerance < 0)
         {
             return found;
         }
@@ -113,7 +119,7 @@ internal static class ConcernFinder
         var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,
             $"{(member.IsLearner ? "Learner" : "Voter")} {member.Label} {fault}");
         string verb = VerbFor(member);
-        return !cluster.HasLeader || member.Condition is MemberCondition.Isolated or MemberCondition.Behind ? concern
+        return cluster.FailureTolerance < 0 || member.Condition is MemberCondition.Isolated or MemberCondition.Behind ? concern
             : concern with
             {
                 Text = $"{concern.Text}. If it is gone for good, {verb} it",

@@ -78,9 +78,15 @@ public enum ConcernKind
     /// <summary>A cluster with a secret still accepts plain HTTP, or has authentication disabled.</summary>
     Unprotected,
 
-    /// <summary>Syncs of a member's write-ahead log keep taking more than 100 ms, or one of them hangs.</summary>
+    /// <summary>Syncs of a member's write-ahead log take more than 100 ms for over a tenth of the time.</summary>
     SlowDisk,
 
     /// <summary>Round trips between two members keep taking more than 200 ms and more than two heartbeat intervals.</summary>
     SlowLink,
+
+    /// <summary>There is a leader, but writes do not complete.</summary>
+    NoProgress,
+
+    /// <summary>A part of a member has work and finishes none, so that the member fails its readiness probe.</summary>
+    MemberStalled,
 }

@@ -51,6 +51,12 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
     internal bool IsDiskLow { get; init; }
 
+    /// <summary>Whether it knows of pending entries that are not being committed.</summary>
+    internal bool IsCommitStalled { get; init; }
+
+    /// <summary>Whether it has stopped applying entries.</summary>
+    internal bool IsApplyStalled { get; init; }
+
     /// <summary>Null unless it is known to have a cluster secret.</summary>
     internal SecretReport? Secret { get; init; }
 
@@ -65,6 +71,8 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
             Quota = Quota ?? 0,
             NeedsCompaction = NeedsCompaction,
             IsDiskLow = IsDiskLow,
+            IsCommitStalled = IsCommitStalled,
+            IsApplyStalled = IsApplyStalled,
             Secret = Secret,
             Findings = { Findings.Select(each => each.ToFinding()) },
         };
@@ -73,6 +81,10 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
     internal MemberObservation With(ContactListResponse? report) => report is null ? this : this with
     {
+        // A leader that cannot commit is ahead of the others.
+        Condition = IsUp && (report.IsApplyStalled || (report.IsCommitStalled && !IsLeader)) ? MemberCondition.Behind : Condition,
+        IsCommitStalled = report.IsCommitStalled,
+        IsApplyStalled = report.IsApplyStalled,
         HasDiverged = report.HasDiverged,
         Quota = report.Quota != 0 ? report.Quota : Quota,
         NeedsCompaction = report.NeedsCompaction,

@@ -4,6 +4,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -14,7 +15,7 @@ internal static class EndpointCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("endpoint health", "", "Checks that each endpoint serves a linearizable read and reports no alarm",
+        new("endpoint health", "", "Checks that each endpoint serves a linearizable read and reports no stall or alarm",
             "etcdctl endpoint health --cluster", Cluster, HealthAsync),
         new("endpoint status", "", "Prints the version, database size and Raft state of each endpoint",
             "etcdctl --write-out=table endpoint status", Cluster, StatusAsync),
@@ -133,7 +134,7 @@ internal static class EndpointCommands
             took = GoText.Duration(watch.Elapsed);
             if (error.Length == 0)
             {
-                error = await AlarmsAsync(client).ConfigureAwait(false);
+                error = await FindStallAsync(client).ConfigureAwait(false) ?? await AlarmsAsync(client).ConfigureAwait(false);
             }
 
             return new Health(endpoint, took, error);
@@ -141,6 +142,23 @@ internal static class EndpointCommands
         catch (CommandException error)
         {
             return new Health(endpoint, took, await context.ExplainAsync(error, endpoint).ConfigureAwait(false));
+        }
+    }
+
+    private static async Task<string?> FindStallAsync(EtcdClient client)
+    {
+        try
+        {
+            // One attempt is enough, and the client repeats only reads.
+            ContactListResponse report = await client.CallAsync((calls, options) =>
+                new Contacts.ContactsClient(calls).ContactListAsync(new ContactListRequest(), options), isRead: false)
+                .ConfigureAwait(false);
+            return report.Findings.Select(Concern.From).FirstOrDefault(each => each.Kind == ConcernKind.MemberStalled)?.Text;
+        }
+        catch (EtcdException)
+        {
+            // Go etcd does not have this service. Listing the alarms still needs a commit.
+            return null;
         }
     }
 

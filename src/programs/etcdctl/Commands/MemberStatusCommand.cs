@@ -10,7 +10,7 @@ internal static class MemberStatusCommand
 {
     private const int HasAdvice = 6;
     private const int HasFault = 7;
-    private const int HasNoLeader = 8;
+    private const int IsDown = 8;
     private const string Unknown = "-";
 
     private static readonly string[] s_columns =
@@ -19,7 +19,8 @@ internal static class MemberStatusCommand
     public static readonly CtlCommand Command = new("member status", "",
         "Shows the state of each member, how many more member failures the cluster can tolerate, and any problems. The exit "
         + $"code is 0 if there are no problems, {HasAdvice} if there are only recommendations, {HasFault} if a member is faulty "
-        + $"or an alarm is active, and {HasNoLeader} if there is no leader", "etcdctl member status", _ => { }, RunAsync);
+        + $"or an alarm is active, and {IsDown} if there is no leader or no progress",
+        "etcdctl member status", _ => { }, RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -40,7 +41,7 @@ internal static class MemberStatusCommand
 
         return verdict switch
         {
-            { HasLeader: false } => HasNoLeader,
+            { FailureTolerance: < 0 } => IsDown,
             { Concerns: [] } => ExitCodes.Success,
             _ => verdict.Concerns.Any(concern => concern.IsFault) ? HasFault : HasAdvice,
         };

@@ -12,7 +12,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(1);
 
-    /// <summary>Returns the cause and the way back; null if no member answers, or the cluster seems to have a quorum.</summary>
+    /// <summary>Returns the cause and the way back; null if no member answers, or the cluster seems to work.</summary>
     public async Task<string?> ExplainAsync()
     {
         Task<bool[]> leaderless = Task.WhenAll(options.Endpoints.Select(LacksLeaderAsync));
@@ -25,7 +25,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         }
 
         IEnumerable<Concern> faults = verdict.Concerns.Where(concern => concern.IsFault);
-        return verdict.HasLeader ? null : string.Join('\n',
+        return verdict.FailureTolerance >= 0 ? null : string.Join('\n',
             [$"The cluster {verdict.Summary}, as seen from here.", .. faults.Select(concern => concern.ToString())]);
     }
 

@@ -1,31 +1,41 @@
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Reports this member's disk if syncs of the write-ahead log keep taking long, or if one hangs. A slow sync is ignored if its
-/// size, a lack of CPU, the start or a defragmentation explains it. The log writer and the member loop share it under a lock.
+/// Reports this member's disk if it is slow for more than a tenth of the time. A slow sync of the write-ahead log adds its
+/// duration to a debt, which the time with fast syncs pays off. A slow sync is ignored if its size, a lack of CPU, the
+/// start or a defragmentation explains it. The log writer and the member loop share this class under a lock.
 /// </summary>
 internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragmenting)
 {
-    /// <summary>This many slow syncs are no hiccup, and this many fast ones in a row are a recovery.</summary>
+    /// <summary>This many slow syncs are no hiccup.</summary>
     private const int Few = 3;
 
     private const int MaxSamples = 10;
+
+    /// <summary>This many seconds with fast syncs pay for one second of slow ones.</summary>
+    private const int FastPerSlow = 9;
 
     /// <summary>Even a modest disk writes this much.</summary>
     private const double BytesPerSecond = 20e6;
 
     private static readonly TimeSpan s_slow = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan s_hanging = TimeSpan.FromSeconds(3);
 
-    /// <summary>How long a finding outlasts the last slow sync if later ones were fast, and if there were none.</summary>
-    private static readonly (TimeSpan Recovered, TimeSpan Idle) s_shown = (TimeSpan.FromSeconds(10), TimeSpan.FromMinutes(1));
+    /// <summary>Bounds the time for which a disk is still reported after it has recovered.</summary>
+    private static readonly TimeSpan s_maxDebt = TimeSpan.FromSeconds(3);
+
+    /// <summary>How long a finding outlasts the last slow sync if no fast one follows.</summary>
+    private static readonly TimeSpan s_shownWhileIdle = TimeSpan.FromMinutes(1);
 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly Lock _gate = new();
     private readonly Queue<TimeSpan> _slow = new();
-    private (TimeSpan Median, long Timestamp)? _finding;
+    private TimeSpan? _median;
     private long _lastSlow;
-    private long _fastInRow;
+    private bool _wasLastFast;
+
+    /// <summary>The debt at the end of the last slow sync.</summary>
+    private TimeSpan _debt;
+
     private long _lastTick = local.Options.Time.GetTimestamp();
     private long? _began;
     private long _bytes;
@@ -34,6 +44,10 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private TimeSpan _schedulingDelay;
 
     private string? _reported;
+
+    /// <summary>The time between two slow syncs says nothing about the disk unless a fast one lies between them.</summary>
+    private TimeSpan RemainingDebt => _wasLastFast && _slow.Count > 0
+        ? _debt - (_time.GetElapsedTime(_lastSlow, _began ?? _time.GetTimestamp()) / FastPerSlow) : _debt;
 
     /// <summary>Called before each write to the log. The first call after <see cref="End"/> starts the clock.</summary>
     public void Writing(long bytes, long timestamp)
@@ -71,7 +85,7 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
             NoteSchedulingDelay();
             _lastTick = _time.GetTimestamp();
             ForgetOld();
-            symptom = FindSymptom();
+            symptom = _median is { } median ? $"recent WAL syncs took {(long)median.TotalMilliseconds} ms" : null;
         }
 
         if (symptom != _reported)
@@ -87,21 +101,18 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     {
         if (took <= s_slow)
         {
-            if (++_fastInRow == Few)
-            {
-                _slow.Clear();
-            }
-
+            _wasLastFast = true;
             return;
         }
 
         NoteSchedulingDelay();
-        if (!Exceeds(took, s_slow) || !local.IsReady || isDefragmenting())
+        if (!IsSlow(took) || !local.IsReady || isDefragmenting())
         {
             return;
         }
 
-        (_lastSlow, _fastInRow) = (_time.GetTimestamp(), 0);
+        _debt = TimeSpan.FromTicks(Math.Clamp((RemainingDebt + took).Ticks, 0, s_maxDebt.Ticks));
+        (_lastSlow, _wasLastFast) = (_time.GetTimestamp(), false);
         _slow.Enqueue(took);
         if (_slow.Count > MaxSamples)
         {
@@ -112,7 +123,7 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
         TimeSpan median = _slow.Order().ElementAt((_slow.Count - 1) / 2);
         if (_slow.Count >= Few && _slow.Count * median >= MaxSamples * s_slow)
         {
-            _finding = (median, _lastSlow);
+            _median = median;
         }
     }
 
@@ -123,32 +134,14 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     }
 
     /// <summary>The delay counts twice, because a tick shows only the part of a pause after it was due.</summary>
-    private bool Exceeds(TimeSpan took, TimeSpan limit) =>
-        took > limit + TimeSpan.FromSeconds(_bytes / BytesPerSecond) + (2 * _schedulingDelay);
+    private bool IsSlow(TimeSpan took) => took > s_slow + TimeSpan.FromSeconds(_bytes / BytesPerSecond) + (2 * _schedulingDelay);
 
     private void ForgetOld()
     {
-        if (_time.GetElapsedTime(_lastSlow) >= s_shown.Idle)
+        if (RemainingDebt <= TimeSpan.Zero || _time.GetElapsedTime(_lastSlow) >= s_shownWhileIdle)
         {
             _slow.Clear();
+            (_debt, _median) = (TimeSpan.Zero, null);
         }
-
-        if (_finding is { } found
-            && _time.GetElapsedTime(found.Timestamp) >= (_fastInRow >= Few ? s_shown.Recovered : s_shown.Idle))
-        {
-            _finding = null;
-        }
-    }
-
-    private string? FindSymptom()
-    {
-        // A write that waits for free space has its own concern.
-        if (_began is { } began && _time.GetElapsedTime(began) is var waited && Exceeds(waited, s_hanging)
-            && local.Disk.Wait.Reason is null)
-        {
-            return $"a WAL sync has not returned for {(long)waited.TotalSeconds} s";
-        }
-
-        return _finding is { } found ? $"recent WAL syncs took {(long)found.Median.TotalMilliseconds} ms" : null;
     }
 }

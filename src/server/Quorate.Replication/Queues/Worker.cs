@@ -34,6 +34,7 @@ internal abstract class Worker
     /// <summary>In a step without a thread, tells whether the loop may continue; otherwise null.</summary>
     private Predicate<string>? _mayRun;
 
+    private long _steps;
     private int _signal;
     private long _sleepsUntil;
     private bool _isSleeping;
@@ -53,6 +54,9 @@ internal abstract class Worker
     /// <summary>How long the present step has lasted; zero while the loop sleeps. Any thread may read it.</summary>
     public TimeSpan StepDuration => Volatile.Read(ref _stepBegan) is var began && began != 0
         ? TimeSpan.FromMilliseconds(Environment.TickCount64 - began) : TimeSpan.Zero;
+
+    /// <summary>The number of the present step; 0 while the loop sleeps. Any thread may read it.</summary>
+    public long StepNumber => Volatile.Read(ref _stepBegan) != 0 ? Volatile.Read(ref _steps) : 0;
 
     /// <summary>The time until timed work is due; infinite if there is none.</summary>
     protected virtual TimeSpan DueIn => Timeout.InfiniteTimeSpan;
@@ -171,6 +175,7 @@ internal abstract class Worker
 
         Volatile.Write(ref _signal, 0);
         _mayRun = mayRun;
+        BeginStep();
         try
         {
             Work();
@@ -182,6 +187,7 @@ internal abstract class Worker
         }
 
         _mayRun = null;
+        Volatile.Write(ref _stepBegan, 0);
         return true;
     }
 
@@ -204,7 +210,11 @@ internal abstract class Worker
     /// Marks the beginning of a step, to distinguish a stalled loop from a busy one. <see cref="Work"/> calls it wherever it
     /// has made progress.
     /// </summary>
-    protected void BeginStep() => Volatile.Write(ref _stepBegan, Environment.TickCount64);
+    protected void BeginStep()
+    {
+        Volatile.Write(ref _steps, _steps + 1);
+        Volatile.Write(ref _stepBegan, Environment.TickCount64);
+    }
 
     /// <summary>
     /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would. The rest stays due.

@@ -1,6 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Running;
 
@@ -10,7 +11,7 @@ internal static class LocalVerdict
     /// <summary>Automatic compaction runs at least hourly.</summary>
     private static readonly TimeSpan s_longWithoutCompaction = TimeSpan.FromHours(2);
 
-    public static ClusterVerdict Of(MemberContext local, ReplicatedState stores)
+    public static ClusterVerdict Of(MemberContext local, ReplicatedState stores, IReadOnlyList<Stall> stalls)
     {
         ulong leader = local.LeaderId;
         IEnumerable<string> kinds = stores.Alarms.All.Select(alarm => alarm.Alarm.ToString().ToUpperInvariant());
@@ -22,11 +23,11 @@ internal static class LocalVerdict
             {
                 IsLeader = member.Id == leader,
                 LastContact = member.Id == local.Id ? TimeSpan.Zero : local.Transport.SinceLastContact(member.Id),
-            }.With(member.Id == local.Id ? Report(local, stores) : local.PeerReports.ReportOf(member.Id));
+            }.With(member.Id == local.Id ? Report(local, stores, stalls) : local.PeerReports.ReportOf(member.Id));
     }
 
     /// <summary>Returns what this member knows at first hand.</summary>
-    public static ContactListResponse Report(MemberContext local, ReplicatedState stores) => new()
+    public static ContactListResponse Report(MemberContext local, ReplicatedState stores, IReadOnlyList<Stall> stalls) => new()
     {
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
         IsStarting = !local.IsReady,
@@ -37,7 +38,14 @@ internal static class LocalVerdict
         NeedsCompaction = NeedsCompaction(local, stores),
         SchedulingDelayMs = local.State.SchedulingDelayMs,
         Secret = local.Findings.Secret,
-        Findings = { local.Findings.All.Select(each => each.ToFinding()) },
+        IsCommitStalled = stalls.Any(stall => stall.Task == Stall.Commit),
+        IsApplyStalled = stalls.Any(stall => stall is { Part: Stall.Progress, Task: not (Stall.Commit or Stall.Dispatch) }),
+        Findings =
+        {
+            stalls.Take(1).Select(stall => new Concern(ConcernKind.MemberStalled, local.Id,
+                $"{local.Options.Name} is stalled: {stall.Symptom}. {stall.Remedy}").ToFinding()),
+            local.Findings.All.Select(each => each.ToFinding()),
+        },
         Contacts =
         {
             local.Cluster.Sorted.Where(peer => peer.Id != local.Id).Select(peer => new Contact

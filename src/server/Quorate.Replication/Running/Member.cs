@@ -130,16 +130,16 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public int PendingProposals => _local.Queues.Proposals.Count;
 
     /// <summary>The parts of the member that make no progress now.</summary>
-    public IReadOnlyList<Stall> Stalls => _parts.Workers.Stalls;
+    public IReadOnlyList<Stall> Stalls => _parts.Progress.Stalls;
 
     /// <summary>The time until timed work is due, for a member without threads.</summary>
     public TimeSpan TimeUntilDue => _parts.Workers.TimeUntilDue;
 
     public string SnapshotDirectory => Options.SnapshotDirectory;
 
-    ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, _parts.ReplicatedState);
+    ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, _parts.ReplicatedState, Stalls);
 
-    Protocol.Verdicts.ContactListResponse IMember.Report => LocalVerdict.Report(_local, _parts.ReplicatedState);
+    Protocol.Verdicts.ContactListResponse IMember.Report => LocalVerdict.Report(_local, _parts.ReplicatedState, Stalls);
 
     History? IPeerHandler.History => History;
 

@@ -97,7 +97,8 @@ internal static class MemberFactory
         var proposer = new Proposer(local, ids, new ProposalRules(local, stores), reads, stores.Leases);
 
         var checkpoints = new LeaseCheckpoints(local, stores.Leases, proposer);
-        var tasks = new TickTasks(local, applier, proposer, reads, checkpoints);
+        var progress = new ProgressMonitor(local, writer, applier, committer);
+        var tasks = new TickTasks(local, applier, proposer, reads, checkpoints, progress);
         var admission = new Admission(local, start, applier);
         var removal = new Removal(local);
         var alarm = new NoSpaceAlarm(local, applier, proposer);
@@ -116,6 +117,7 @@ internal static class MemberFactory
             Leadership = new LeadershipTransfer(local),
             Leases = new LeaseRequests(local, stores.Leases, checkpoints, reads),
             Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),
+            Progress = progress,
             TickTasks = tasks,
             Admission = admission,
             Removal = removal,

@@ -36,6 +36,8 @@ internal sealed class MemberParts
 
     public required DatabaseMaintenance Maintenance { get; init; }
 
+    public required ProgressMonitor Progress { get; init; }
+
     public required TickTasks TickTasks { get; init; }
 
     public required Admission Admission { get; init; }

@@ -12,9 +12,6 @@ namespace Quorate.Replication.Running;
 internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier,
     DatabaseCommitter committer)
 {
-    /// <summary>Shorter steps are slow, not stalled; a disk in trouble often answers after a second or two.</summary>
-    private const int StalledElections = 5;
-
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
     private readonly Completions _completions = local.Queues.Completions;
@@ -30,27 +27,6 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
 
     public TimeSpan TimeUntilDue =>
         _workers.Select(worker => worker.TimeUntilDue).Where(due => due != Timeout.InfiniteTimeSpan).Min();
-
-    /// <summary>The parts of the member that make no progress now.</summary>
-    public IReadOnlyList<Stall> Stalls
-    {
-        get
-        {
-            (string Part, string Task, TimeSpan Duration)[] steps =
-            [
-                ("disk", writer.Name, writer.StepDuration),
-                ("disk", committer.Name, committer.StepDuration),
-                ("log_output", "log", _options.LogStepDuration?.Invoke() ?? TimeSpan.Zero),
-                ("progress", loop.Name, loop.StepDuration),
-                ("progress", applier.Name, applier.StepDuration),
-            ];
-            return [.. steps.Where(step => step.Duration >= StalledElections * _options.ElectionTimeout)
-                .Select(step => new Stall(step.Part, step.Task, step.Duration)
-                {
-                    IsExpected = step.Task == applier.Name && (applier.IsApplying || local.Disk.Wait.Reason is not null),
-                })];
-        }
-    }
 
     public void Start()
     {

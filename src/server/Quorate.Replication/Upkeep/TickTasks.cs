@@ -10,7 +10,7 @@ namespace Quorate.Replication.Upkeep;
 /// in <see cref="Server.Operations.BackgroundTasks"/>.
 /// </summary>
 internal sealed class TickTasks(MemberContext local, Applier applier, Proposer proposer, ReadBarrier reads,
-    LeaseCheckpoints checkpoints)
+    LeaseCheckpoints checkpoints, ProgressMonitor progress)
 {
     private static readonly TimeSpan s_expireInterval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_versionInterval = TimeSpan.FromSeconds(4);
@@ -67,6 +67,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
             TickAsLeader();
         }
 
+        progress.Tick(node);
         _watchdog.Tick(node);
     }
 

@@ -23,6 +23,20 @@ public sealed class SlowDiskTests
         Assert.All(cluster.Machines, machine => Assert.Equal(term, machine.Running.Term));
     }
 
+    [Fact]
+    public void Slow_disks_that_always_have_work_are_no_stall()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.Machines.ForEach(machine => SlowDown(cluster, machine, 4000));
+
+        for (int write = 0; write < 100; write++)
+        {
+            _ = cluster.Propose(cluster[write % 3], "key", "value");
+            cluster.RunFor(TimeSpan.FromMilliseconds(300));
+            Assert.Empty(cluster.Machines.SelectMany(machine => machine.Running.Stalls));
+        }
+    }
+
     [Theory]
     [InlineData(1300, 1300, true)]
     [InlineData(3000, 3000, true)]

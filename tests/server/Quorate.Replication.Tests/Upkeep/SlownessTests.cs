@@ -37,29 +37,39 @@ public sealed class SlownessTests
     }
 
     [Fact]
-    public void A_sync_is_named_while_it_hangs()
+    public void A_sync_that_hangs_is_a_stall_and_leaves_no_advice_behind()
     {
         VirtualMember slow = Followers[0];
         string[] shown = [];
         Write(slow, 1, () =>
         {
-            Run(3.5);
+            Run(5.5);
             shown = ConcernsOf(slow);
         });
-        Assert.Equal([$"slow_disk {slow.Name}: The disk of {slow.Name} is slow: a WAL sync has not returned for 3 s"], shown);
+        Assert.Contains($"member_stalled {slow.Name}: {slow.Name} is stalled: log-writer has made no progress for 5s", shown);
         AssertAfter(3);
     }
 
-    [Fact]
-    public void Occasional_slow_syncs_are_no_slow_disk()
+    [Theory]
+    [InlineData(900, 0.1, true)]
+    [InlineData(900, 7, true)]
+    [InlineData(900, 9, false)]
+    [InlineData(3000, 20, true)]
+    [InlineData(3000, 30, false)]
+    public void A_stuttering_disk_is_named_if_it_is_slow_for_a_tenth_of_the_time(int milliseconds, double pause, bool isSlow)
     {
-        for (int hiccup = 0; hiccup < 3; hiccup++)
+        VirtualMember slow = Followers[0];
+        string expected = $"slow_disk {slow.Name}: The disk of {slow.Name} is slow: recent WAL syncs took {milliseconds} ms";
+        for (int stutter = 1; stutter <= 5; stutter++)
         {
-            Write(Followers[0], 2, () => Run(1));
-            Write(Followers[0], 3, () => { });
+            Write(slow, 1, () => _cluster.RunFor(TimeSpan.FromMilliseconds(milliseconds)));
+            Write(slow, 24, () => { });
+            Run(pause);
+            Assert.Equal(isSlow && stutter >= 3 ? [expected] : [], ConcernsOf(slow));
         }
 
-        AssertAfter(3);
+        Assert.Equal(isSlow ? 1 : 0, slow.Lines.Count(line => line.Contains("slow_disk", StringComparison.Ordinal)));
+        AssertAfter(30);
     }
 
     [Fact]
@@ -82,10 +92,11 @@ public sealed class SlownessTests
         VirtualMember starved = Followers[0];
         Write(starved, 1, () =>
         {
-            for (int pause = 0; pause < 12; pause++)
+            for (int pause = 0; pause < 20; pause++)
             {
                 _cluster.Time.Advance(TimeSpan.FromSeconds(0.4));
                 _cluster.Settle();
+                Assert.Empty(starved.Running.Stalls);
             }
         });
         Assert.DoesNotContain(starved.Lines, line => line.Contains("slow_disk", StringComparison.Ordinal));

@@ -29,13 +29,16 @@ public sealed class StallTests
         Assert.Equal(503, status);
         Assert.StartsWith("[-]disk failed: log-writer has made no progress for ", body, StringComparison.Ordinal);
         Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
-        Assert.Equal(200, (await GetAsync(server, "/readyz?exclude=disk")).Status);
+        Assert.StartsWith("[-]progress failed: commit has", (await WaitForStatusAsync(server, "/readyz/progress", 503)).Body);
+        Assert.Equal(200, (await GetAsync(server, "/readyz?exclude=disk&exclude=progress")).Status);
+        Assert.StartsWith("{\"health\":\"false\",\"reason\":\"STALLED: log-writer has", (await GetAsync(server, "/health")).Body);
+        Assert.Equal(200, (await GetAsync(server, "/health?serializable=true")).Status);
         Assert.NotEqual("0", StalledSince(server, "disk"));
-        Assert.Equal("0", StalledSince(server, "progress"));
-        Assert.False(put.IsCompleted);
+        Assert.NotEqual("0", StalledSince(server, "progress"));
+        Assert.Contains("\nquorate_cluster_failure_tolerance -1\n", server.Metrics.ToString(), StringComparison.Ordinal);
+        Assert.False(put.IsCompletedSuccessfully);
 
         files.Recover();
-        await put;
         Assert.Equal(200, (await WaitForStatusAsync(server, "/readyz", 200)).Status);
     }
 
@@ -54,6 +57,7 @@ public sealed class StallTests
             (int status, string body) = await WaitForStatusAsync(server, "/livez", 503);
             Assert.Equal(503, status);
             Assert.Contains("[-]progress failed: applier has made no progress for ", body, StringComparison.Ordinal);
+            Assert.Equal(503, (await GetAsync(server, "/health?serializable=true")).Status);
         }
         finally
         {

@@ -17,10 +17,8 @@ namespace Quorate.Server.Api;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 {
-    /// <summary>
-    /// etcd's check, then our own. A restart can cure a member whose loops are stuck, but not a disk or the reader of the log.
-    /// </summary>
-    private static readonly string[] s_liveness = ["serializable_read", "progress"];
+    /// <summary>etcd's check, then our own, which here fails only for stalls that a restart cures.</summary>
+    private static readonly string[] s_liveness = ["serializable_read", Stall.Progress];
 
     /// <summary>etcd's checks, then our own.</summary>
     private static readonly string[] s_readiness =
@@ -151,6 +149,12 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             return "RAFT NO LEADER";
         }
 
+        // Liveness probes from before /livez use the serializable form.
+        if (member.Stalls.FirstOrDefault(each => each.NeedsRestart || !isSerializable) is { } stall)
+        {
+            return $"STALLED: {stall.Symptom}";
+        }
+
         try
         {
             if (!isSerializable)
@@ -218,10 +222,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
                     return error.Message;
                 }
 
-            case "disk" or "log_output" or "progress":
-                return member.Stalls.FirstOrDefault(stall => stall.Part == check && !(isLiveness && stall.IsExpected))
-                    is { } stall
-                    ? $"{stall.Task} has made no progress for {GoDuration.Format(stall.Duration)}" : null;
+            case Stall.Disk or Stall.LogOutput or Stall.Progress:
+                return member.Stalls.FirstOrDefault(stall => stall.Part == check && (stall.NeedsRestart || !isLiveness))?.Symptom;
             default:
                 // Open a view of the store, as a read does.
                 using (member.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFrom(0), Serializable = true }))
