@@ -321,7 +321,7 @@ public sealed partial class RaftNode
     private void HandleHeartbeat(Message message)
     {
         _log.CommitTo(message.Commit);
-        Send(new Message { Type = MessageType.HeartbeatResp, To = message.From, Context = message.Context });
+        AnswerHeartbeat(message);
     }
 
     private void HandleHeartbeatResponse(Message message, Progress progress)
@@ -333,6 +333,7 @@ public sealed partial class RaftNode
             SendAppend(message.From, progress, evenIfEmpty: true);
         }
 
+        NoteIdleness(message, progress);
         AcknowledgeReads(message);
     }
 

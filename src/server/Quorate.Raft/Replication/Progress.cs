@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Quorate.Raft.Replication;
 
 namespace Quorate.Raft;
 
@@ -51,6 +52,9 @@ public sealed class Progress(Inflights inflights, ulong next)
 
     /// <summary>How often this leader has chosen the member as its successor.</summary>
     internal int Handovers { get; set; }
+
+    /// <summary>Null unless the member waits for entries that do not arrive.</summary>
+    internal IdlePeriod? Idle { get; set; }
 
     /// <summary>How many ticks the member has recently needed to acknowledge entries, or has been needing so far.</summary>
     internal int Latency => Math.Max(_waitingTicks, _lastWait);
@@ -173,6 +177,7 @@ public sealed class Progress(Inflights inflights, ulong next)
         _waitingTicks = 0;
         _lastWait = 0;
         Handovers = 0;
+        Idle = null;
         SentCommit = 0;
         FlowPaused = false;
         inflights.Clear();

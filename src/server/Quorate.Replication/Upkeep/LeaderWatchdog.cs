@@ -4,8 +4,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
-/// Makes a leader hand over when it has diverged, applies no entries or has a full disk. It still replicates, so the
-/// others would never replace it. The successor must prove that it does better: if all members are stuck, nothing happens.
+/// Makes a leader hand over when it has diverged, delivers or applies no entries, or has a full disk. It still sends
+/// heartbeats, so the others would never replace it. The successor must prove that it does better: if all members are stuck,
+/// nothing happens.
 /// </summary>
 internal sealed class LeaderWatchdog(MemberContext local)
 {
@@ -19,8 +20,15 @@ internal sealed class LeaderWatchdog(MemberContext local)
     private long _lastAsked = local.Options.Time.GetTimestamp();
 
     /// <summary>Called on the member loop at every tick.</summary>
-    public void Tick(RaftNode node)
+    public void Tick(RaftNode node, bool commitsTimeOut)
     {
+        if (commitsTimeOut && node.HandOverIfUndelivered((int)(local.Options.RequestTimeout / local.Options.HeartbeatInterval))
+            is not 0 and var successor)
+        {
+            local.Log.Warn("the entries of this leader reach no quorum, and it hands over", local.Log.Local,
+                ("transferee-member-id", successor.ToString("x")), ("remedy", "check whether its links drop large packets"));
+        }
+
         if (local.AppliedIndex != _applied || _applied >= node.LogEntries.Applying)
         {
             _applied = local.AppliedIndex;

@@ -68,7 +68,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
         }
 
         progress.Tick(node);
-        _watchdog.Tick(node);
+        _watchdog.Tick(node, progress.CommitsTimeOut);
     }
 
     private void TickAsLeader()

@@ -41,6 +41,9 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     /// <summary>If true, the TimeoutNow messages of leadership transfers are dropped.</summary>
     public bool LosesHandovers { get; set; }
 
+    /// <summary>The machine whose messages are dropped if they carry entries; null for none.</summary>
+    public int? LosesEntriesOf { get; set; }
+
     /// <summary>Until this time, an unrelated web server responds at every peer address where no member is running.</summary>
     public TimeSpan StrangersAnswerUntil { get; set; }
 
@@ -57,6 +60,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         HealAll();
         _hung.Clear();
         LosesHandovers = false;
+        LosesEntriesOf = null;
         StrangersAnswerUntil = TimeSpan.Zero;
         _brokenUntil.Clear();
         _lateUntil = scheduler.Now;

@@ -95,6 +95,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             }
 
             if (!(message.Type == MessageType.TimeoutNow && _network.LosesHandovers) && !IsStopped
+                && !(message.Entries.Count > 0 && _network.LosesEntriesOf == machine.Number)
                 && _peers.TryGetValue(message.To, out int to))
             {
                 _network.Send(machine.Number, to, RaftWire.Encode(message), History,

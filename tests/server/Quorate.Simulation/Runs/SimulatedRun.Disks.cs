@@ -50,6 +50,7 @@ public sealed partial class SimulatedRun
         for (int count = 0; count < 5; count++)
         {
             ExpectWrite(members, 8 * sync, "all disks are slow");
+            Truth.Expect(members.All(machine => machine.Member!.Stalls.Count == 0), "a slow member counts as stalled");
         }
 
         ExpectToStay(leader.Id!.Value, term, "slow disks on all members");

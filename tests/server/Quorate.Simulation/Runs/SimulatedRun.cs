@@ -89,6 +89,10 @@ public sealed partial class SimulatedRun
             {
                 CheckRestore();
             }
+            else if (_random.Next(6) == 0 && _failing is null && !_nemesis.IsChanging)
+            {
+                BlockCommits();
+            }
         }
         finally
         {
