@@ -41,6 +41,7 @@
         - href: operations/runbooks/slow-writes.md
         - href: operations/runbooks/overload.md
         - href: operations/runbooks/failing-backup.md
+        - href: operations/runbooks/lost-audit-records.md
         - href: operations/runbooks/expiring-certificate.md
         - href: operations/runbooks/lost-root-password.md
         - href: operations/runbooks/diverged-member.md

@@ -24,18 +24,51 @@ tests:
       - {series: 'up{job="etcd", instance="m1"}', values: 0x20}
       - {series: 'up{job="etcd", instance="m2"}', values: 1x9 0x10}
       - {series: 'up{job="etcd", instance="m3"}', values: 1x9 0x10}
+      - {series: 'quorate_cluster_failure_tolerance{job="etcd", instance="m2"}', values: 0x9 stale}
+      - {series: 'quorate_cluster_voters{job="etcd", instance="m2"}', values: 3x9 stale}
       - {series: 'up{job="etcd-backup", instance="b"}', values: 1x20}
     promql_expr_test:
       - expr: *firing
         eval_time: 9m
         exp_samples:
           - {labels: '{alertname="EtcdMemberDown", severity="warning"}', value: 1}
-          - {labels: '{alertname="EtcdQuorumAtRisk", severity="critical"}', value: 1}
+          - {labels: '{alertname="EtcdCannotLoseMember", severity="warning"}', value: 1}
       - expr: *firing
         eval_time: 11m
         exp_samples:
           - {labels: '{alertname="EtcdMemberDown", severity="warning"}', value: 1}
           - {labels: '{alertname="EtcdAllMembersDown", severity="critical"}', value: 1}
+
+  - name: a database fills up, and its alarm outlasts the compaction; a member without a quota never alerts
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x30}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x30}
+      - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="m1"}', values: 100x30}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="m1"}', values: 94x3 96x3 10x22}
+      - {series: 'etcd_server_quota_backend_bytes{job="etcd", instance="m2"}', values: 0x30}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="etcd", instance="m2"}', values: 96x30}
+      - {series: 'quorate_cluster_concerns{job="etcd", instance="m1", kind="alarm"}', values: 0x6 1x23}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: []}
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="EtcdSpaceNearlyExhausted", severity="critical"}', value: 1}]
+      - {expr: *firing, eval_time: 8m, exp_samples: [{labels: '{alertname="EtcdAlarmActive", severity="critical"}', value: 1}]}
+
+  - name: nothing commits for a while, and later audit records are lost
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x80}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x80}
+      - {series: 'quorate_cluster_concerns{job="etcd", instance="m1", kind="no_progress"}', values: 1x5 0x74}
+      - {series: 'quorate_audit_records_lost_total{job="etcd", instance="m1"}', values: 0x9 7x70}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 1m, exp_samples: [{labels: '{alertname="EtcdNoProgress", severity="critical"}', value: 1}]}
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="EtcdAuditRecordsLost", severity="warning"}', value: 1}]
+      - {expr: *firing, eval_time: 75m, exp_samples: []}
 
   - name: the targets disappear from service discovery
     interval: 1m

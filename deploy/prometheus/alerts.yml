@@ -1,4 +1,5 @@
 # Alerts for a cluster whose members are scraped at /metrics with the job "etcd".   promtool check rules alerts.yml
+# Critical means that users are hurt, or soon will be.
 groups:
   - name: etcd
     rules:
@@ -21,26 +22,17 @@ groups:
           summary: 'No member of etcd cluster {{ $labels.job }} responds'
           description: 'All members are down, or Prometheus does not find or reach them. Look at their services and their logs.'
 
-      - alert: EtcdQuorumAtRisk
-        expr: count by (job) (up{job="etcd"} == 1) <= floor(count by (job) (up{job="etcd"}) / 2) + 1 and count by (job) (up{job="etcd"}) > 2 and count by (job) (up{job="etcd"} == 0) > 0
-        for: 3m
-        labels: {severity: critical}
-        annotations:
-          runbook: docs/operations/runbooks/member-down.md
-          summary: 'etcd cluster {{ $labels.job }} cannot lose another member'
-          description: 'If one more fails, nothing can be written any more.'
-
       - alert: EtcdCannotLoseMember
-        expr: max by (job) (quorate_cluster_failure_tolerance{job="etcd"}) < 1 and max by (job) (quorate_cluster_voters{job="etcd"}) > 1
+        expr: max by (job) (quorate_cluster_failure_tolerance{job="etcd"}) == 0 and max by (job) (quorate_cluster_voters{job="etcd"}) > 1
         for: 3m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/member-down.md
           summary: 'The members of etcd cluster {{ $labels.job }} say that it cannot lose another one'
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|alarm|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -78,6 +70,16 @@ groups:
           summary: 'etcd member {{ $labels.instance }} has no leader'
           description: 'It serves no writes and no linearizable reads. Look at the network between the members.'
 
+      - alert: EtcdNoProgress
+        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="no_progress"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/operations/runbooks/slow-writes.md
+          summary: 'etcd cluster {{ $labels.job }} has a leader, but completes no writes'
+          description: '"etcdctl member status" names the stalled members. Look at their disks and the network between them.'
+
+      # A blocked log hurts users too, because the member fails its readiness probe.
       - alert: EtcdMemberStalled
         expr: quorate_stalled_since_seconds{job="etcd"} > 0
         for: 1m
@@ -85,7 +87,7 @@ groups:
         annotations:
           runbook: docs/operations/runbooks/slow-writes.md
           summary: 'etcd member {{ $labels.instance }} is stalled: {{ $labels.part }}'
-          description: '"disk": its disk hangs. "log_output": nobody reads its log. "progress": restart it.'
+          description: '"etcdctl member status" names the stage and the remedy. A restart helps only if /livez fails.'
 
       - alert: EtcdSnapshotReaderSlow
         expr: quorate_mvcc_slow_read_seconds{job="etcd"} > 10
@@ -172,6 +174,32 @@ groups:
           runbook: docs/operations/runbooks/full-database.md
           summary: 'The database of etcd member {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota'
           description: 'When it is full, only reads and deletions continue. Compact the revision history, or raise --quota-backend-bytes on all members.'
+
+      - alert: EtcdSpaceNearlyExhausted
+        expr: etcd_mvcc_db_total_size_in_bytes{job="etcd"} / (etcd_server_quota_backend_bytes{job="etcd"} > 0) > 0.95
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/operations/runbooks/full-database.md
+          summary: 'The database of etcd member {{ $labels.instance }} has reached {{ $value | humanizePercentage }} of its quota'
+          description: 'Writes stop at the quota. Compact the revision history now, or raise --quota-backend-bytes on all members.'
+
+      - alert: EtcdAlarmActive
+        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="alarm"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/operations/runbooks/full-database.md
+          summary: 'etcd cluster {{ $labels.job }} refuses writes because of an alarm'
+          description: '"etcdctl member status" names the alarm and the remedy: NOSPACE for a full database or disk, or CORRUPT.'
+
+      - alert: EtcdAuditRecordsLost
+        expr: increase(quorate_audit_records_lost_total{job="etcd"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/operations/runbooks/lost-audit-records.md
+          summary: 'etcd member {{ $labels.instance }} has lost audit records in the last hour'
+          description: 'Calls are still served, but not recorded. Look at the disk or the reader of --audit-log.'
 
       - alert: EtcdMemoryShort
         expr: >-
