@@ -45,13 +45,21 @@ public sealed partial class RaftNode
 
         // Only the longest log gets the votes of all others.
         (ulong successor, Progress chosen) = fit.MaxBy(other =>
-            (other.Progress.Idle?.LogEnd ?? (_term, other.Progress.Match), -other.Progress.Handovers));
+            (other.Progress.Idle?.LogEnd ?? (_term, other.Progress.Match), IsHeard(other.Progress), -other.Progress.Handovers));
+        if (!IsHeard(chosen))
+        {
+            return 0;
+        }
+
         chosen.Handovers++;
         Array.ForEach(_others, other => other.Progress.Idle = null);
         SendTimeoutNow(successor);
         return successor;
 
-        bool IsStarved(Progress progress) => progress.Idle is { } idle && IsCurrent(idle) && idle.Last - idle.First >= ticks;
+        // A lost packet also holds up the heartbeats behind it until the stream is reopened, so the reports may have gaps.
+        bool IsStarved(Progress each) => each.Idle is { } idle && idle.Last - idle.First >= ticks && _ticks - idle.Last < ticks;
+
+        bool IsHeard(Progress each) => each.Idle is not { } idle || _ticks - idle.Last < _options.ElectionTick;
     }
 
     private void NoteIdleness(Message response, Progress progress)
@@ -64,10 +72,8 @@ public sealed partial class RaftNode
             return;
         }
 
-        progress.Idle = progress.Idle is { } idle && idle.LogEnd == end && IsCurrent(idle)
+        progress.Idle = progress.Idle is { } idle && idle.LogEnd == end
             ? idle with { Last = _ticks }
             : new IdlePeriod(end, _ticks, _ticks);
     }
-
-    private bool IsCurrent(IdlePeriod idle) => _ticks - idle.Last < _options.ElectionTick;
 }

@@ -28,6 +28,21 @@ public sealed class UndeliveredEntriesTests
     }
 
     [Fact]
+    public void The_leader_hands_over_even_if_the_stream_of_one_follower_keeps_jamming()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember old = cluster.Leader, jammed = cluster.Machines.First(machine => machine != old);
+        DateTimeOffset start = cluster.Time.GetUtcNow();
+        cluster.Loses = message => (message.From == old.Running.Id && message.Type == MessageType.App)
+            || (message.From == jammed.Running.Id && message.To == old.Running.Id
+                && (cluster.Time.GetUtcNow() - start).TotalSeconds % 5 > 0.3);
+
+        WriteFor(cluster, old, 11);
+
+        Assert.NotSame(old, cluster.Leader);
+    }
+
+    [Fact]
     public void A_follower_that_does_receive_the_entries_counts_for_the_new_majority()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c", "d", "e");

@@ -1,3 +1,4 @@
+using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
@@ -50,7 +51,8 @@ public sealed partial class SimulatedRun
         for (int count = 0; count < 5; count++)
         {
             ExpectWrite(members, 8 * sync, "all disks are slow");
-            Truth.Expect(members.All(machine => machine.Member!.Stalls.Count == 0), "a slow member counts as stalled");
+            Truth.Expect(members.All(each => ((IMember)each.Member!).Report is { IsCommitStalled: false, IsApplyStalled: false }),
+                "a slow member counts as stalled");
         }
 
         ExpectToStay(leader.Id!.Value, term, "slow disks on all members");
