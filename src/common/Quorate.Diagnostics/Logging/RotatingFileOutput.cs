@@ -18,7 +18,10 @@ internal sealed class RotatingFileOutput : ILogOutput
     private readonly string _extension;
     private readonly LogRotation _rotation;
     private readonly TimeProvider _time;
-    private AppendedFile _file;
+    private UnixFileMode _mode;
+
+    /// <summary>Null after a rotation, until the new file could be opened.</summary>
+    private AppendedFile? _file;
 
     public RotatingFileOutput(string path, LogRotation rotation, TimeProvider time, UnixFileMode mode = AppendedFile.DefaultMode)
     {
@@ -27,8 +30,11 @@ internal sealed class RotatingFileOutput : ILogOutput
         _time = time;
         _extension = Path.GetExtension(_path);
         _stem = Path.GetFileNameWithoutExtension(_path) + "-";
+        _mode = mode;
         _file = new AppendedFile(_path, mode);
     }
+
+    private AppendedFile OpenFile => _file ??= new AppendedFile(_path, _mode);
 
     public void Write(LogLevel level, byte[] line)
     {
@@ -47,7 +53,7 @@ internal sealed class RotatingFileOutput : ILogOutput
     {
         try
         {
-            if (_file.Length is > 0 and long length && length + lines.Length > _rotation.MaxBytes)
+            if (OpenFile.Length is > 0 and long length && length + lines.Length > _rotation.MaxBytes)
             {
                 Rotate();
             }
@@ -57,10 +63,10 @@ internal sealed class RotatingFileOutput : ILogOutput
             // A file that cannot be renamed, such as one that is mounted into a container, keeps growing.
         }
 
-        _file.WriteWhole(lines);
+        OpenFile.WriteWhole(lines);
     }
 
-    public void Dispose() => _file.Dispose();
+    public void Dispose() => _file?.Dispose();
 
     /// <summary>Returns the permissions of a log file, which its successor also gets.</summary>
     private static UnixFileMode ModeOf(string path) =>
@@ -80,20 +86,13 @@ internal sealed class RotatingFileOutput : ILogOutput
 
     private void Rotate()
     {
-        _file.Dispose();
+        _mode = ModeOf(_path);
+        OpenFile.Dispose();
+        _file = null;
         DateTimeOffset now = _rotation.LocalTime ? _time.GetLocalNow() : _time.GetUtcNow();
         string aside = Path.Combine(Path.GetDirectoryName(_path)!, _stem + now.ToString(TimeFormat, CultureInfo.InvariantCulture)
             + _extension);
-        try
-        {
-            File.Move(_path, aside, overwrite: true);
-        }
-        finally
-        {
-            // Open a new file even if the old one could not be renamed.
-            _file = new AppendedFile(_path, ModeOf(aside));
-        }
-
+        File.Move(_path, aside, overwrite: true);
         if (_rotation.Compress)
         {
             Pack(aside);

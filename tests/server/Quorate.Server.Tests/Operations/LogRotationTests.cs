@@ -28,6 +28,20 @@ public sealed class LogRotationTests : IDisposable
             Files.Select(name => File.ReadAllText(Path.Combine(_folder, name))));
     }
 
+    [Fact]
+    [NotOnWindows]
+    public void The_log_continues_after_a_rotation_could_not_open_the_new_file()
+    {
+        string path = Path.Combine(_folder, "e.log");
+        using var output = new RotatingFileOutput(path, new LogRotation(3, 0, 0, LocalTime: false, Compress: false), _time);
+        output.Write(LogLevel.Info, "one\n"u8.ToArray());
+        Directory.Delete(_folder, recursive: true);
+        output.Write(LogLevel.Info, "lost\n"u8.ToArray());
+        Directory.CreateDirectory(_folder);
+        output.Write(LogLevel.Info, "two\n"u8.ToArray());
+        Assert.Equal("two\n", File.ReadAllText(path));
+    }
+
     /// <summary>Also checks that the rotated files are compressed.</summary>
     [Fact]
     public void Log_rotation_keeps_only_the_configured_number_of_rotated_files()
