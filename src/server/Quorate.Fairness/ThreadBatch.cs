@@ -32,7 +32,12 @@ internal static class ThreadBatch
         }
         finally
         {
-            if (--t_depth == 0)
+            if (t_depth == 1 && t_begun < t_later?.Count)
+            {
+                // An action has thrown. The others belong to other connections and loops, which would wait forever.
+                End();
+            }
+            else if (--t_depth == 0)
             {
                 t_later?.Clear();
                 t_begun = 0;

@@ -36,14 +36,14 @@ public sealed class ThreadBatchTests
     }
 
     [Fact]
-    public void ThreadBatch_discards_the_remaining_queued_actions_if_one_action_throws()
+    public void ThreadBatch_still_runs_the_remaining_queued_actions_if_one_action_throws()
     {
         ThreadBatch.Begin();
         ThreadBatch.Do(() => throw new InvalidOperationException());
-        ThreadBatch.Do(() => _done.Add("never"));
+        ThreadBatch.Do(() => _done.Add("queued"));
         Assert.Throws<InvalidOperationException>(ThreadBatch.End);
 
         ThreadBatch.Do(() => _done.Add("now"));
-        Assert.Equal(["now"], _done);
+        Assert.Equal(["queued", "now"], _done);
     }
 }
