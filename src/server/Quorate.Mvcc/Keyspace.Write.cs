@@ -15,6 +15,9 @@ namespace Quorate.Mvcc;
 /// </remarks>
 public sealed partial class Keyspace
 {
+    /// <summary>The room for changes that stays allocated after a large revision.</summary>
+    private const int KeptChanges = 4096;
+
     private readonly List<NotedRead> _reads = [];
     private readonly List<Change> _changes = [];
 
@@ -77,6 +80,7 @@ public sealed partial class Keyspace
         _state.Revision = revision;
         Change[] changes = [.. _changes];
         _changes.Clear();
+        _changes.Capacity = Math.Min(_changes.Capacity, KeptChanges);
         Changed?.Invoke(revision, changes);
     }
 

@@ -35,7 +35,7 @@ internal sealed class HistoryPart : IDisposable
         {
             if (!_interests.TryGetValue(watcher.Group, out Interest? interest))
             {
-                _routes[Route.Of(watcher.Range, out _)] = _interests[watcher.Group] = interest = new Interest([], []);
+                _routes[Route.Of(watcher.Range, out _)] = _interests[watcher.Group] = interest = new Interest([], new());
             }
 
             interest.Watchers.Add(watcher);

@@ -307,7 +307,7 @@ public sealed class WatchHub
                 EventList? events = null;
                 if (changes.Count == 1 || !(several ??= []).TryGetValue(first, out events))
                 {
-                    events = [];
+                    events = new EventList();
                     several?.Add(first, events);
                 }
 

@@ -72,11 +72,12 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
         }
 
         EventList? selected = null;
-        foreach (WatchEvent change in events)
+        for (int index = 0; index < events.Count; index++)
         {
+            WatchEvent change = events[index];
             if (change.Revision >= next && Wants(change.Change.Key, change.Change.IsDelete))
             {
-                (selected ??= []).Append(change);
+                (selected ??= new()).Append(change);
             }
         }
 
