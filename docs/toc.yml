@@ -79,6 +79,7 @@
     - href: internals/consensus.md
     - href: internals/storage.md
     - href: internals/scheduling.md
+    - href: internals/supervision.md
     - href: internals/networking.md
     - href: internals/reliability.md
     - href: internals/testing.md

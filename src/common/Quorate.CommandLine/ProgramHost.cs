@@ -1,6 +1,7 @@
 using System.Runtime.Versioning;
 using System.Text;
 using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.CommandLine;
 
@@ -11,6 +12,7 @@ internal static class ProgramHost
     /// <param name="mayBeService">Whether Windows may have started the program as a service.</param>
     public static int Run(Func<int> program, bool mayBeService)
     {
+        ProcessGuard.OwnsProcess = true;
         if (OperatingSystem.IsWindows())
         {
             return RunOnWindows(() => RunAndReport(program), mayBeService);
@@ -37,6 +39,11 @@ internal static class ProgramHost
         catch (IOException error)
         {
             TryConsole(() => Console.Error.WriteLine($"Error: {error.Message}"));
+            return ExitCodes.Error;
+        }
+        catch (Exception error) when (ProcessGuard.Current is { } guard)
+        {
+            guard.Exit("main", error);
             return ExitCodes.Error;
         }
     }

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Quorate.Fairness;
 
 namespace Quorate.Auth;
 
@@ -13,45 +14,34 @@ public static partial class PasswordWork
     /// <summary>With this nice value, a thread gets a third of a normal thread's share of a busy core.</summary>
     private const int Niceness = 5;
 
-    private static readonly SemaphoreSlim s_free = new(Math.Max(1, Environment.ProcessorCount - 1));
+    private static readonly int s_most = Math.Max(1, Environment.ProcessorCount - 1);
+    private static readonly SemaphoreSlim s_free = new(s_most);
+    private static readonly ThreadGroup s_threads = new("password", s_most, kept: 1) { Initialize = LowerPriority };
 
     /// <summary>Runs a computation when a thread is free. A computation that is cancelled before that never starts.</summary>
     public static async Task<T> RunAsync<T>(Func<T> compute, CancellationToken cancellation)
     {
         await s_free.WaitAsync(cancellation).ConfigureAwait(false);
-        var computed = new TaskCompletionSource<T>(TaskCreationOptions.RunContinuationsAsynchronously);
         try
         {
-            new Thread(Run) { Name = "password", IsBackground = true, Priority = ThreadPriority.BelowNormal }.Start();
+            return await s_threads.RunAsync(compute).ConfigureAwait(false);
         }
-        catch
+        finally
         {
             s_free.Release();
-            throw;
         }
+    }
 
-        return await computed.Task.ConfigureAwait(false);
+    /// <inheritdoc cref="ThreadGroup.Prepare"/>
+    internal static void Prepare() => s_threads.Prepare();
 
-        void Run()
+    private static void LowerPriority()
+    {
+        Thread.CurrentThread.Priority = ThreadPriority.BelowNormal;
+        if (OperatingSystem.IsLinux())
         {
-            if (OperatingSystem.IsLinux())
-            {
-                // On Linux, .NET ignores thread priorities. This call affects only the calling thread.
-                _ = SetPriority(0, 0, Niceness);
-            }
-
-            try
-            {
-                computed.TrySetResult(compute());
-            }
-            catch (Exception error)
-            {
-                computed.TrySetException(error);
-            }
-            finally
-            {
-                s_free.Release();
-            }
+            // On Linux, .NET ignores thread priorities. This call affects only the calling thread.
+            _ = SetPriority(0, 0, Niceness);
         }
     }
 

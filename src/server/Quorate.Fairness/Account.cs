@@ -1,3 +1,5 @@
+using Quorate.Diagnostics.Supervision;
+
 namespace Quorate.Fairness;
 
 /// <summary>
@@ -16,6 +18,9 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     public bool HasSpareMemory => budget.Used < budget.Limit / 2;
 
     public MemoryBudget Budget => budget;
+
+    /// <summary>Observes the tasks that run for a caller.</summary>
+    public Supervisor Supervisor { get; init; } = Supervisor.Default;
 
     /// <summary>Begins work that may take long.</summary>
     public Job StartJob() => new(scheduler, Jobs);

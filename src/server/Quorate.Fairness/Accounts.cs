@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Fairness;
 
@@ -19,8 +20,11 @@ internal sealed class Accounts(FairScheduler scheduler, MemoryBudget budget)
 
     public MemoryBudget Budget => budget;
 
+    /// <inheritdoc cref="Account.Supervisor"/>
+    public Supervisor Supervisor { get; init; } = Supervisor.Default;
+
     /// <summary>Creates an account that has no name, for a connection or for the server's own work.</summary>
-    public Account Create() => new(scheduler, budget);
+    public Account Create() => new(scheduler, budget) { Supervisor = Supervisor };
 
     /// <summary>Returns the account of a user or a certificate. The name must be verified.</summary>
     public Account Of(string name)

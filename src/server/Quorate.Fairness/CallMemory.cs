@@ -54,7 +54,7 @@ internal class CallMemory(Charges charges)
         }
         else if (!ticket.Granted.IsCompleted)
         {
-            _ = charges.ReportWaitAsync(ticket);
+            Account.Supervisor.Observe("call", charges.ReportWaitAsync(ticket));
         }
 
         return ticket.Granted;

@@ -12,15 +12,14 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
 {
     public static readonly TimeSpan Turn = TimeSpan.FromMicroseconds(500);
 
-    private static readonly TimeSpan s_idleLimit = TimeSpan.FromSeconds(20);
-
     [ThreadStatic]
     private static Job? t_job;
 
     [ThreadStatic]
     private static long t_turnEnd;
 
-    private readonly object _gate = new();
+    private readonly Lock _gate = new();
+    private readonly ThreadGroup? _threads = maxThreads > 0 ? new("call", maxThreads, kept: 2) : null;
     private readonly PriorityQueue<WaitingJobs, long> _accounts = new();
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
@@ -31,8 +30,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
 
     private long _jobs;
     private int _waiting;
-    private int _threads;
-    private int _idle;
+    private Action? _runTurn;
 
     /// <summary>The scheduler of this process. It has a thread for each processor, and at least two.</summary>
     public static FairScheduler Shared { get; } = new(Math.Max(2, Environment.ProcessorCount), TimeProvider.System);
@@ -78,17 +76,13 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
             job.Number = job.Number == 0 ? ++_jobs : job.Number;
             account.Add(job, step, RankOf(job));
             _waiting++;
-            Monitor.Pulse(_gate);
-            if (_waiting <= _idle || _threads == maxThreads)
-            {
-                return;
-            }
-
-            _threads++;
         }
 
-        new Thread(Work) { Name = "call", IsBackground = true }.UnsafeStart();
+        _threads?.Post(_runTurn ??= () => RunTurn());
     }
+
+    /// <inheritdoc cref="ThreadGroup.Prepare"/>
+    public void Prepare() => _threads?.Prepare();
 
     /// <summary>Runs the next turn on this thread. Returns false if no job waits.</summary>
     public bool RunTurn()
@@ -144,32 +138,6 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
             }
 
             return (job, step);
-        }
-    }
-
-    private void Work()
-    {
-        // As on the thread pool, a step must not see the async-local values of the one before it.
-        ExecutionContext clean = ExecutionContext.Capture()!;
-        while (WaitForJob())
-        {
-            ExecutionContext.Run(clean, static scheduler => ((FairScheduler)scheduler!).RunTurn(), this);
-        }
-    }
-
-    /// <summary>Returns false if no job has come for so long that the thread should end.</summary>
-    private bool WaitForJob()
-    {
-        lock (_gate)
-        {
-            _idle++;
-            while (_waiting == 0 && Monitor.Wait(_gate, s_idleLimit))
-            {
-            }
-
-            _idle--;
-            _threads -= _waiting == 0 ? 1 : 0;
-            return _waiting > 0;
         }
     }
 }

@@ -6,20 +6,25 @@ internal static class ProcessMemory
     private const int CacheMilliseconds = 1000;
     private const long LeastMemory = 128 << 20;
 
-    private static long s_heap = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
+    private static GCMemoryInfo s_info = GC.GetGCMemoryInfo();
     private static long s_readAt = Environment.TickCount64;
 
     /// <summary>The limit of the managed heap in bytes: three quarters of a container's memory, or all of the host's.</summary>
-    public static long Heap
+    public static long Heap => Info.TotalAvailableMemoryBytes;
+
+    /// <summary>About the memory of the container or the host, in bytes. The runtime calls 90 % of it a high load.</summary>
+    public static long Total => Info.HighMemoryLoadThresholdBytes / 9 * 10;
+
+    private static GCMemoryInfo Info
     {
         get
         {
             if (Environment.TickCount64 - s_readAt >= CacheMilliseconds)
             {
-                (s_heap, s_readAt) = (GC.GetGCMemoryInfo().TotalAvailableMemoryBytes, Environment.TickCount64);
+                (s_info, s_readAt) = (GC.GetGCMemoryInfo(), Environment.TickCount64);
             }
 
-            return s_heap;
+            return s_info;
         }
     }
 

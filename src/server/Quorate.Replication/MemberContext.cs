@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
@@ -45,7 +46,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public MemberQueues Queues { get; } = new(options.HasThreads);
 
-    public MemberLifetime Lifetime { get; } = new(options.HasThreads, log);
+    public MemberLifetime Lifetime { get; } = new(options.HasThreads, log, options.Supervisor);
+
+    public Supervisor Supervisor => options.Supervisor;
 
     public Inbox Inbox => Queues.Inbox;
 

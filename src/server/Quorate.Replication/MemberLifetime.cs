@@ -1,10 +1,11 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication;
 
 /// <summary>Records whether a member is running, ending or has ended, and why. Any thread may end it.</summary>
-internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
+internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor supervisor)
 {
     private readonly CancellationTokenSource _ending = new();
     private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -35,8 +36,12 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
     /// </summary>
     public bool IsLeaving => IsEnding || IsRemoved;
 
-    /// <summary>Records that all threads are started.</summary>
-    public void SetRunning() => _running.SetResult();
+    /// <summary>Records that all threads are started. From now on, a failed essential task ends the member.</summary>
+    public void SetRunning()
+    {
+        supervisor.EndWith(EndAfterFailure);
+        _running.SetResult();
+    }
 
     /// <summary>Records that the member was removed from the cluster. Returns false if that was already known.</summary>
     public bool TrySetRemoved() => Interlocked.Exchange(ref _isRemoved, 1) == 0;
@@ -44,20 +49,24 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
     /// <summary>Keeps the first error.</summary>
     public void RecordFailure(Exception error) => Failure ??= error;
 
-    /// <summary>Ends the member because of an error.</summary>
+    /// <summary>Ends the member because of an error. It needs no memory.</summary>
     public void Fail(string what, Exception error)
     {
         RecordFailure(error);
-        if (!IsRemoved)
+        if (_running.Task.IsCompleted || error is OutOfMemoryException)
         {
-            log.Error($"the member cannot continue: {what}", log.Local, ("error", error.Message));
+            supervisor.Fail(what, error);
         }
-
-        BeginEnd(error.Message);
+        else
+        {
+            // The start may be repeated under the same supervisor.
+            EndAfterFailure(what, error);
+        }
     }
 
     /// <summary>Ends the member on another thread. A loop must use this, because <see cref="EndAsync"/> waits for it.</summary>
-    public void BeginEnd(string reason) => _ = hasThreads ? Task.Run(() => EndAsync(reason)) : EndAsync(reason);
+    public void BeginEnd(string reason) =>
+        supervisor.Require("stop", hasThreads ? Task.Run(() => EndAsync(reason)) : EndAsync(reason));
 
     public Task EndAsync(string reason)
     {
@@ -86,7 +95,32 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
         }
     }
 
+    private void EndAfterFailure(string what, Exception error)
+    {
+        RecordFailure(error);
+        if (!IsRemoved)
+        {
+            log.Error($"the member cannot continue: {what}", log.Local, ("error", error.Message));
+        }
+
+        BeginEnd(error.Message);
+    }
+
     private async Task EndCoreAsync(string reason)
+    {
+        try
+        {
+            await CancelAsync().ConfigureAwait(false);
+            await Close().ConfigureAwait(false);
+        }
+        finally
+        {
+            // The host must learn of the end even if closing fails.
+            _stopped.TrySetResult(reason);
+        }
+    }
+
+    private async Task CancelAsync()
     {
         if (hasThreads)
         {
@@ -99,8 +133,5 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log)
             // Cancel synchronously: no other thread could run the callbacks.
             _ending.Cancel();
         }
-
-        await Close().ConfigureAwait(false);
-        _stopped.TrySetResult(reason);
     }
 }

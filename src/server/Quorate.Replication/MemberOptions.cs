@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Replication;
 using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
@@ -229,6 +230,9 @@ public sealed record MemberOptions
 
     /// <summary>Receives each log line: level, message, fields.</summary>
     public Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? Log { get; init; }
+
+    /// <summary>Observes the member's tasks. Unless it is set, each start of a member creates one.</summary>
+    internal Supervisor Supervisor { get; init; } = Supervisor.Default;
 
     /// <summary>How long the output of the log has not accepted the present line; null if the log cannot stall.</summary>
     public Func<TimeSpan>? LogStepDuration { get; init; }

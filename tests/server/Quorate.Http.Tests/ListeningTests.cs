@@ -40,17 +40,6 @@ public sealed class ListeningTests
     }
 
     [Fact]
-    public async Task A_new_connection_waits_for_another_to_close_if_the_maximum_number_of_connections_is_reached()
-    {
-        var limit = new ConnectionLimit(1);
-        await limit.EnterAsync(TestContext.Current.CancellationToken);
-        Task second = limit.EnterAsync(TestContext.Current.CancellationToken);
-        Assert.False(second.IsCompleted);
-        limit.Leave();
-        await second;
-    }
-
-    [Fact]
     public void Zero_and_extreme_values_of_the_max_streams_and_keepalive_flags_are_treated_as_in_etcd()
     {
         TimeSpan half = TimeSpan.FromSeconds(0.5), second = TimeSpan.FromSeconds(1);

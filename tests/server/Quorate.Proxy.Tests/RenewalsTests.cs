@@ -2,6 +2,7 @@ using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Quorate.Client;
 using Quorate.Client.Tests;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Proxy.Leases;
 
@@ -17,7 +18,8 @@ public sealed class RenewalsTests
         await using var client = new EtcdClient(
             new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
 
-        LeaseKeepAliveResponse response = await new Renewals(client, [], _ => { }).RenewAsync(5, CancellationToken.None);
+        LeaseKeepAliveResponse response =
+            await new Renewals(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None);
 
         Assert.Equal((5, 7), (response.ID, response.TTL));
     }

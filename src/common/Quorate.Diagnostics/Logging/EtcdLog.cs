@@ -25,6 +25,7 @@ public sealed class EtcdLog : IDisposable
     private readonly bool _isConsole;
     private readonly TimeProvider _time;
     private readonly Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? _write;
+    private volatile bool _isClosed;
 
     /// <param name="outputs">Each is stderr, stdout, default, /dev/null, systemd/journal, or the path of a file.</param>
     public EtcdLog(LogLevel lowest, IEnumerable<string> outputs, bool isConsole, TimeProvider time)
@@ -96,11 +97,15 @@ public sealed class EtcdLog : IDisposable
 
     public void Dispose()
     {
+        _isClosed = true;
         foreach (ILogOutput output in _outputs)
         {
             output.Dispose();
         }
     }
+
+    /// <summary>Writes the queued lines before the process ends. Returns false if the last line may be lost.</summary>
+    internal bool TryDrain() => !_isClosed && _outputs.All(output => output.TryDrain());
 
     internal static ILogOutput Open(string output, LogRotation? rotation, TimeProvider time)
     {

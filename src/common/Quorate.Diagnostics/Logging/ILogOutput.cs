@@ -12,4 +12,7 @@ internal interface ILogOutput : IDisposable
 
     /// <summary>How long the output has not accepted the present line; zero if none is being written.</summary>
     TimeSpan LineDuration => TimeSpan.Zero;
+
+    /// <summary>Takes no more lines, and waits briefly for those that are queued. Returns false if some are left.</summary>
+    bool TryDrain() => true;
 }

@@ -50,10 +50,15 @@ internal sealed class QueuedOutput : ILogOutput
     }
 
     /// <summary>Waits until all lines are written, but no longer than two seconds.</summary>
-    public void Dispose()
+    public bool TryDrain()
     {
         _lines.CompleteAdding();
-        if (_writer.Join(s_closeTimeout))
+        return _writer != Thread.CurrentThread && _writer.Join(s_closeTimeout);
+    }
+
+    public void Dispose()
+    {
+        if (TryDrain())
         {
             foreach (ILogOutput output in _outputs)
             {

@@ -47,8 +47,21 @@ internal static class HostLookup
     {
         lock (inFlight)
         {
-            return inFlight[key] = inFlight.GetValueOrDefault(key) ?? Task.Factory.StartNew(Run, CancellationToken.None,
-                TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+            return inFlight[key] = inFlight.GetValueOrDefault(key) ?? Start();
+        }
+
+        Task<T> Start()
+        {
+            try
+            {
+                return Task.Factory.StartNew(Run, CancellationToken.None,
+                    TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously, TaskScheduler.Default);
+            }
+            catch (TaskSchedulerException)
+            {
+                // The system refuses another thread.
+                return Task.Run(Run);
+            }
         }
 
         T Run()

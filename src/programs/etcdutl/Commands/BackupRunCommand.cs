@@ -6,6 +6,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Tools;
 
@@ -61,6 +62,7 @@ internal static class BackupRunCommand
         using var report = new ConsoleRunReport();
         report.Prepare();
         ProcessMetrics.Register(report.Metrics);
+        ProcessGuard.Start(UtlContext.Log);
         await using IAsyncDisposable? server = flags.Text("metrics-addr") is { Length: > 0 } address
             ? await MetricsServer.StartAsync(address, report.Metrics).ConfigureAwait(false) : null;
         await new BackupRunner(store, options, report).RunAsync(ended.Token).ConfigureAwait(false);

@@ -8,6 +8,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
 using Quorate.Server.Operations.Metrics;
 
@@ -23,7 +24,9 @@ internal static class MetricsServer
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.Services.AddSingleton<SocketTransportFactory>();
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
-            new RetryingListenerFactory(services.GetRequiredService<SocketTransportFactory>()));
+            new SupervisedListenerFactory(services.GetRequiredService<SocketTransportFactory>(),
+                ConnectionLimit.ForOthers("metrics", hasTls: false, UtlContext.Log), Supervisor.ForProcess(UtlContext.Log),
+                TimeProvider.System));
         builder.WebHost.UseKestrelCore().ConfigureKestrel(server => server.Listen(Parse(address)));
         WebApplication application = builder.Build();
         application.Run(context => AnswerAsync(context, metrics));

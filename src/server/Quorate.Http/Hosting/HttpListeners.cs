@@ -10,14 +10,17 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
+using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Http.Hosting;
 
 /// <summary>Creates the HTTP servers for a program's sockets, one for each kind of listener.</summary>
-internal sealed class HttpListeners(BoundSockets sockets)
+internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor, EtcdLog log)
 {
     /// <summary>
     /// The bytes that a client connection receives before anybody asks for them. A call that waits must count them.
@@ -27,7 +30,7 @@ internal sealed class HttpListeners(BoundSockets sockets)
     /// <summary>Under ASP.NET's name, a host would trace the requests to its embedded member as its own.</summary>
     private const string TraceSource = "Quorate.Http";
 
-    private readonly ConnectionLimit _limit = ConnectionLimit.OfProcess();
+    private bool _clientsHaveTls;
 
     private static readonly TimeSpan s_headerTime = TimeSpan.FromMinutes(5);
 
@@ -36,6 +39,17 @@ internal sealed class HttpListeners(BoundSockets sockets)
 
     /// <summary>Peer connections that are idle for this time are closed (spec 04 §2).</summary>
     private static readonly TimeSpan s_peerTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>All client ports share it.</summary>
+    private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(() => _clientsHaveTls, log);
+
+    public void RegisterMetrics(MetricRegistry registry)
+    {
+        ConnectionLimit limit = ClientLimit;
+        registry.Gauge("quorate_client_connections", "Open connections of clients.", () => limit.Open);
+        registry.Gauge("quorate_client_connections_limit", "The number of client connections at which new ones wait.",
+            () => limit.Most);
+    }
 
     /// <summary>Creates a server like <see cref="Build"/>, and starts it.</summary>
     public async Task<WebApplication> StartAsync(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsGate gate,
@@ -60,26 +74,11 @@ internal sealed class HttpListeners(BoundSockets sockets)
         builder.Services.AddSingleton(_ => new ActivitySource(TraceSource));
         builder.Services.AddSingleton(_ => new DiagnosticListener(TraceSource));
         builder.Logging.ClearProviders();
-        if (urls.Any(url => url.IsTls))
-        {
-            builder.Logging.AddProvider(new HandshakeLog());
-            builder.Logging.AddFilter((category, _) =>
-                category?.StartsWith(HandshakeLog.Category, StringComparison.Ordinal) == true);
-        }
-
+        bool hasTls = urls.Any(url => url.IsTls);
+        AddLoggers(builder.Logging, hasTls);
         builder.Services.Configure<SocketTransportOptions>(transport => transport.CreateBoundListenSocket = sockets.Detach);
-        builder.Services.AddSingleton(services => new SocketTransportFactory(
-            services.GetRequiredService<IOptions<SocketTransportOptions>>(), services.GetRequiredService<ILoggerFactory>()));
         builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
-            new RetryingListenerFactory(services.GetRequiredService<SocketTransportFactory>()));
-        builder.Services.AddSingleton<IConnectionListenerFactory>(services =>
-        {
-            var connections = new SocketConnectionContextFactory(
-                new SocketConnectionFactoryOptions { MaxReadBufferSize = ReadAhead },
-                services.GetRequiredService<ILogger<SocketConnectionContextFactory>>());
-            return new SplitListenerFactory(sockets, connections, _limit, givesSockets: takeHttp2 is not null,
-                borrows: kind == ListenerKind.Interim);
-        });
+            CreateTransport(services, kind, hasTls, givesSockets: takeHttp2 is not null));
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel =>
         {
@@ -98,6 +97,38 @@ internal sealed class HttpListeners(BoundSockets sockets)
         WebApplication application = builder.Build();
         map(application);
         return application;
+    }
+
+    private static bool IsForClients(ListenerKind kind) => kind is not (ListenerKind.Peer or ListenerKind.Metrics);
+
+    private void AddLoggers(ILoggingBuilder logging, bool hasTls)
+    {
+        logging.AddProvider(new KestrelErrors(supervisor)).AddFilter<KestrelErrors>((category, _) =>
+            category?.StartsWith(KestrelErrors.Category, StringComparison.Ordinal) == true);
+        if (hasTls)
+        {
+            logging.AddProvider(new HandshakeLog()).AddFilter<HandshakeLog>((category, _) =>
+                category?.StartsWith(HandshakeLog.Category, StringComparison.Ordinal) == true);
+        }
+    }
+
+    private SupervisedListenerFactory CreateTransport(IServiceProvider services, ListenerKind kind, bool hasTls,
+        bool givesSockets)
+    {
+        if (!IsForClients(kind))
+        {
+            var plain = new SocketTransportFactory(services.GetRequiredService<IOptions<SocketTransportOptions>>(),
+                services.GetRequiredService<ILoggerFactory>());
+            var limit = ConnectionLimit.ForOthers(kind == ListenerKind.Peer ? "peer" : "metrics", hasTls, log);
+            return new SupervisedListenerFactory(plain, limit, supervisor, TimeProvider.System);
+        }
+
+        _clientsHaveTls |= hasTls;
+        var connections = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions { MaxReadBufferSize = ReadAhead },
+            services.GetRequiredService<ILogger<SocketConnectionContextFactory>>());
+        var split = new SplitListenerFactory(sockets, connections, ClientLimit, supervisor, givesSockets,
+            borrows: kind == ListenerKind.Interim);
+        return new SupervisedListenerFactory(split, limit: null, supervisor, TimeProvider.System);
     }
 
     /// <summary>
@@ -173,7 +204,7 @@ internal sealed class HttpListeners(BoundSockets sockets)
                 takeHttp2?.Invoke(endpoint);
             }
 
-            if (kind is ListenerKind.Client or ListenerKind.ClientGrpc or ListenerKind.ClientHttp or ListenerKind.Interim)
+            if (IsForClients(kind))
             {
                 kestrel.Listen(new SplitEndPoint(place, side, sides), Configure);
             }

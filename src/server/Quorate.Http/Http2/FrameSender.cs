@@ -52,7 +52,7 @@ internal sealed class FrameSender
         _scheduler = scheduler;
         _channel = channel;
         _context = context;
-        _send = () => _ = SendAllAsync();
+        _send = () => account.Supervisor.Observe("connection", SendAllAsync());
         _account = account;
         _unsent = account.Reserve(Evict);
     }
@@ -167,6 +167,11 @@ internal sealed class FrameSender
             or InvalidOperationException or OutOfMemoryException)
         {
             Break();
+        }
+        catch
+        {
+            Break();
+            throw;
         }
     }
 

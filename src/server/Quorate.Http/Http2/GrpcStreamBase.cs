@@ -171,7 +171,7 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
         }
         else if (!wasAnnounced && _announced > 0)
         {
-            _ = OpenWindowAsync();
+            Account.Supervisor.Observe("call", OpenWindowAsync());
         }
     }
 

@@ -63,7 +63,9 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     public void Start()
     {
         _stream.IsStarted = true;
-        ThreadPool.UnsafeQueueUserWorkItem(static exchange => _ = exchange.RunAsync(), this, preferLocal: false);
+        ThreadPool.UnsafeQueueUserWorkItem(
+            static exchange => exchange._stream.Account.Supervisor.Observe("call", exchange.RunAsync()), this,
+            preferLocal: false);
     }
 
     public void ReceiveBody(ReadOnlySpan<byte> piece, bool isLast) => _body.Receive(piece, isLast);

@@ -43,7 +43,7 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
             if (!piece.IsEmpty)
             {
                 _pipe.Writer.Write(piece);
-                _ = _pipe.Writer.FlushAsync();
+                stream.Account.Supervisor.Observe("call", _pipe.Writer.FlushAsync().AsTask());
             }
 
             if (isLast)

@@ -4,6 +4,7 @@ using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Http.Listening;
 
@@ -14,6 +15,7 @@ internal sealed class ConnectionAcceptor
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly ConnectionLimit _limit;
+    private readonly Supervisor _supervisor;
     private readonly Socket _listener;
     private readonly SocketConnectionContextFactory _connections;
     private readonly Dictionary<SplitSide, Channel<ConnectionContext>> _sides;
@@ -21,15 +23,16 @@ internal sealed class ConnectionAcceptor
     private readonly bool _givesSockets;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
-        bool givesSockets, IReadOnlyList<SplitSide> sides)
+        Supervisor supervisor, bool givesSockets, IReadOnlyList<SplitSide> sides)
     {
         _listener = listener;
         _connections = connections;
         _limit = limit;
+        _supervisor = supervisor;
         _givesSockets = givesSockets;
         _address = listener.LocalEndPoint!;
         _sides = sides.ToDictionary(side => side, _ => Channel.CreateUnbounded<ConnectionContext>());
-        _ = AcceptAsync();
+        supervisor.Require("listener", AcceptAsync());
     }
 
     public required bool OwnsListener { get; init; }
@@ -38,23 +41,16 @@ internal sealed class ConnectionAcceptor
 
     private async Task AcceptAsync()
     {
-        bool mayEnter = false;
         while (true)
         {
             try
             {
-                if (!mayEnter)
-                {
-                    await _limit.EnterAsync(_stopping.Token).ConfigureAwait(false);
-                    mayEnter = true;
-                }
-
+                await _limit.WaitForRoomAsync(_stopping.Token).ConfigureAwait(false);
                 Socket socket = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
-                mayEnter = false;
-                _ = RouteAsync(socket);
+                _limit.Enter();
+                _supervisor.Observe("connection", RouteAsync(socket));
             }
-            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException
-                or SocketException { SocketErrorCode: SocketError.OperationAborted })
+            catch (Exception) when (_stopping.IsCancellationRequested)
             {
                 // The server is shutting down.
                 break;
@@ -62,13 +58,8 @@ internal sealed class ConnectionAcceptor
             catch (Exception error) when (error is SocketException or OutOfMemoryException)
             {
                 // The client has already disconnected, or the system has no room for another socket.
-                await Task.Delay(RetryingListenerFactory.Pause).ConfigureAwait(false);
+                await Task.Delay(ConnectionLimit.Pause).ConfigureAwait(false);
             }
-        }
-
-        if (mayEnter)
-        {
-            _limit.Leave();
         }
 
         foreach (Channel<ConnectionContext> side in _sides.Values)
@@ -98,17 +89,20 @@ internal sealed class ConnectionAcceptor
                 ? new SocketConnectionContext(socket)
                 : _connections.Create(socket);
             connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
-            connection.ConnectionClosed.UnsafeRegister(limit => ((ConnectionLimit)limit!).Leave(), _limit);
+            _limit.LeaveWhenClosed(connection);
             if (!channel.Writer.TryWrite(connection))
             {
                 await connection.DisposeAsync().ConfigureAwait(false);
             }
         }
-        catch (Exception error) when (error is OperationCanceledException or IOException or SocketException
-            or OutOfMemoryException)
+        catch (Exception error)
         {
             socket.Dispose();
             _limit.Leave();
+            if (error is not (IOException or SocketException))
+            {
+                throw;
+            }
         }
     }
 

@@ -1,24 +1,79 @@
+using Microsoft.AspNetCore.Connections;
 using Quorate.Diagnostics.Metrics;
+using Quorate.Fairness;
+using Quorate.Server.Logging;
 
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Limits the number of concurrent client connections. Further ones wait in the operating system's queue. So the process always
-/// has file descriptors left for its own files and for the other members.
+/// Limits the number of open connections of one kind. Further ones wait in the operating system's queue. So the process keeps
+/// memory and file descriptors for its own work, for its peers and for probes. It is thread-safe.
 /// </summary>
-internal sealed class ConnectionLimit(int most)
+/// <param name="most">Returns the current limit. Each further port of the same kind may exceed it by one.</param>
+internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
 {
     /// <summary>The number of file descriptors that are not available to clients; the same as in etcd.</summary>
     public const int Reserved = 150;
 
-    private readonly SemaphoreSlim _free = new(most, most);
+    /// <summary>The time between attempts to accept a connection during a shortage.</summary>
+    public static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>Creates a limit from the process's soft limit of file descriptors.</summary>
-    public static ConnectionLimit OfProcess() => new((int)Math.Clamp(ProcessMetrics.FileLimit() - Reserved, 1, int.MaxValue));
+    /// <summary>Memory never lowers a limit below this number.</summary>
+    private const int Least = 256;
+
+    private const long WarningMilliseconds = 60_000;
+
+    private long _open;
+    private long _nextWarning;
+
+    public long Open => Volatile.Read(ref _open);
+
+    public long Most => most();
+
+    public static ConnectionLimit ForClients(Func<bool> hasTls, EtcdLog log)
+    {
+        double files = ProcessMetrics.FileLimit();
+        long byFiles = files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1);
+        return new("client", () => Math.Min(byFiles, FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls())), log);
+    }
+
+    /// <summary>Peers and monitoring need few connections, and must get them while clients are at their limit.</summary>
+    public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
+        new(kind, () => Math.Max(FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls) / 8, Least), log);
+
+    /// <summary>Returns how many idle connections fit. Most memory of TLS is OpenSSL's, which is not on the heap.</summary>
+    /// <param name="heap">The limit of the managed heap in bytes. Connections get two thirds of what starts free.</param>
+    /// <param name="total">The memory of the container or the host in bytes.</param>
+    public static long FitIn(long heap, long total, bool hasTls)
+    {
+        const long BaseHeap = 12 << 20, BaseTotal = 48 << 20;
+        const long PlainHeap = 12 << 10, TlsHeap = 16 << 10, TlsTotal = 52 << 10;
+        long room = (heap - BaseHeap) / 3 * 2;
+        return Math.Max(hasTls ? Math.Min(room / TlsHeap, (total - BaseTotal) / TlsTotal) : room / PlainHeap, Least);
+    }
 
     /// <summary>Waits until another connection is allowed.</summary>
-    public Task EnterAsync(CancellationToken cancellation) => _free.WaitAsync(cancellation);
+    public async Task WaitForRoomAsync(CancellationToken cancellation)
+    {
+        while (Open >= Most)
+        {
+            if (Environment.TickCount64 >= _nextWarning)
+            {
+                _nextWarning = Environment.TickCount64 + WarningMilliseconds;
+                log.Warn("the connection limit is reached; new connections wait", ("listener", kind), ("limit", Most),
+                    ("remedy", "look for a client that leaks connections, or raise the limits of memory and open files"));
+            }
+
+            await Task.Delay(Pause, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Records that a connection was accepted.</summary>
+    public void Enter() => Interlocked.Increment(ref _open);
 
     /// <summary>Records that a connection has ended.</summary>
-    public void Leave() => _free.Release();
+    public void Leave() => Interlocked.Decrement(ref _open);
+
+    public void LeaveWhenClosed(ConnectionContext connection) =>
+        connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
 }

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Http.Listening;
 
@@ -14,7 +15,7 @@ namespace Quorate.Http.Listening;
 /// <param name="givesSockets">True if the HTTP/2 server uses the sockets directly instead of Kestrel's transport.</param>
 /// <param name="borrows">True if the listening sockets stay open for a later server.</param>
 internal sealed class SplitListenerFactory(BoundSockets sockets, SocketConnectionContextFactory connections,
-    ConnectionLimit limit, bool givesSockets, bool borrows = false)
+    ConnectionLimit limit, Supervisor supervisor, bool givesSockets, bool borrows = false)
     : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly ConcurrentDictionary<EndPoint, ConnectionAcceptor> _acceptors = new();
@@ -27,7 +28,10 @@ internal sealed class SplitListenerFactory(BoundSockets sockets, SocketConnectio
         return new(_acceptors.GetOrAdd(split.Address, address =>
         {
             Socket listener = borrows ? sockets.Borrow(address) : sockets.Detach(address);
-            return new ConnectionAcceptor(listener, connections, limit, givesSockets, split.Sides) { OwnsListener = !borrows };
+            return new ConnectionAcceptor(listener, connections, limit, supervisor, givesSockets, split.Sides)
+            {
+                OwnsListener = !borrows,
+            };
         }).Side(split));
     }
 }

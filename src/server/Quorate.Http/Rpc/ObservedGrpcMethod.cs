@@ -46,4 +46,7 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
             Activity.Current = before;
         }
     }
+
+    /// <summary>A handler reports its errors to the client. This notices if even that fails.</summary>
+    protected static void Observe(GrpcCall call, Task handling) => call.Account.Supervisor.Observe("call", handling);
 }

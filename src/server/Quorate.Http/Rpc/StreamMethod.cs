@@ -35,11 +35,11 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
         }
         else if (call.Span is null)
         {
-            _ = RunAsync(requests, call);
+            Observe(call, RunAsync(requests, call));
         }
         else
         {
-            Within(call, () => _ = RunAsync(requests, call));
+            Within(call, () => Observe(call, RunAsync(requests, call)));
         }
     }
 

@@ -19,7 +19,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
-            _ = StartLargeAsync(call, PooledBytes.Copy(frame));
+            Observe(call, StartLargeAsync(call, PooledBytes.Copy(frame)));
         }
     }
 
@@ -27,7 +27,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     {
         if (StartIfSmall(stream, frame) is { } call)
         {
-            _ = StartLargeAsync(call, frame);
+            Observe(call, StartLargeAsync(call, frame));
         }
         else
         {
@@ -99,7 +99,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         call.Request = request;
         if (call.Span is null)
         {
-            _ = RunAsync(request, call);
+            Observe(call, RunAsync(request, call));
         }
         else
         {
@@ -109,5 +109,5 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
 
     // This method is separate because a lambda makes the compiler allocate an object at the start of its method. Most calls do
     // not get here, so they avoid that.
-    private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => _ = RunAsync(request, call));
+    private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => Observe(call, RunAsync(request, call)));
 }

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Storage.Bolt;
@@ -28,6 +29,8 @@ internal sealed class OldStates(Func<StateView> beginRead)
     public event Action<StateHold, string>? Ended;
 
     public TimeProvider Time { get; set; } = TimeProvider.System;
+
+    public Supervisor Supervisor { get; set; } = Supervisor.Default;
 
     /// <summary>Returns how many bytes of the database old states may keep.</summary>
     public Func<long> PageLimit { get; set; } = () => long.MaxValue;
@@ -85,8 +88,8 @@ internal sealed class OldStates(Func<StateView> beginRead)
                 .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
     }
 
-    private void ScheduleCheck() => _ = Task.Delay(Interval, Time).ContinueWith(_ => Check(), CancellationToken.None,
-        TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(_ => Check(),
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
 
     private void Check()
     {
@@ -123,6 +126,10 @@ internal sealed class OldStates(Func<StateView> beginRead)
         {
             // The member has stopped, or its database is damaged.
             holds.ForEach(hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
+        }
+        catch (Exception error)
+        {
+            Supervisor.Report("old-states", error);
         }
         finally
         {

@@ -71,7 +71,7 @@ internal sealed class CatchUp(WatchFeed feed)
         if (_ready.Count > 0 && !_isRunning && feed.Hub.IsRunning)
         {
             _isRunning = true;
-            _ = RunAsync();
+            feed.Hub.Supervisor.Require(WatchHub.TaskName, RunAsync());
         }
     }
 

@@ -100,15 +100,24 @@ internal sealed class WatchFeed
     /// <summary>Works off the backlog. Only the one who has found the feed idle may call this, and must hold no lock.</summary>
     public void Run()
     {
-        if (!Hub.IsRunning)
+        try
         {
-            while (Step(isInTurn: false))
+            if (!Hub.IsRunning)
             {
+                while (Step(isInTurn: false))
+                {
+                }
+            }
+            else if (!TryFinishAtOnce())
+            {
+                Hub.Supervisor.Require(WatchHub.TaskName, RunInTurnsAsync());
             }
         }
-        else if (!TryFinishAtOnce())
+        catch (Exception error)
         {
-            _ = RunInTurnsAsync();
+            // The backlog stays busy, so the feed would never run again.
+            Hub.Supervisor.Fail(WatchHub.TaskName, error);
+            throw;
         }
     }
 

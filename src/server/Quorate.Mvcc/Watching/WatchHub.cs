@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Threading.Channels;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 
 namespace Quorate.Mvcc.Watching;
@@ -17,6 +18,9 @@ namespace Quorate.Mvcc.Watching;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchHub
 {
+    /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
+    internal const string TaskName = "watches";
+
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
     private readonly ConcurrentQueue<(long Revision, IReadOnlyList<Change> Changes)> _queue = new();
@@ -29,6 +33,9 @@ public sealed class WatchHub
     private long _dispatched;
     private int _watchers;
     private volatile bool _isRunning;
+
+    /// <summary>Whether a revision was lost. No later event or progress response may then reach a watcher.</summary>
+    private bool _hasFailed;
 
     /// <param name="memory">
     /// The memory budget in bytes of the streams that <see cref="Open()"/> returns; null for a share of the process's memory.
@@ -57,6 +64,8 @@ public sealed class WatchHub
     public int SlowWatcherCount => Feeds().Sum(feed => feed.SlowWatcherCount);
 
     internal Keyspace Keyspace => _keyspace;
+
+    internal Supervisor Supervisor { get; init; } = Supervisor.Default;
 
     /// <summary>Whether <see cref="RunAsync"/> is running. If not, no work is passed to other threads.</summary>
     internal bool IsRunning => _isRunning;
@@ -218,7 +227,7 @@ public sealed class WatchHub
         bool wasIdle;
         lock (_lock)
         {
-            wasIdle = feed.Backlog.Add(work(_dispatched));
+            wasIdle = !_hasFailed && feed.Backlog.Add(work(_dispatched));
         }
 
         if (wasIdle)
@@ -247,7 +256,8 @@ public sealed class WatchHub
         }
     }
 
-    private void Append(long revision, IReadOnlyList<Change> changes)
+    /// <summary>Queues the changes of a revision. The applier calls it.</summary>
+    internal void Append(long revision, IReadOnlyList<Change> changes)
     {
         if (Volatile.Read(ref _watchers) == 0 && SkipIfUnwatched(revision))
         {
@@ -278,19 +288,40 @@ public sealed class WatchHub
     private void Dispatch(long through)
     {
         var idle = new List<WatchFeed>();
-        while (Dispatched < through && !_queue.IsEmpty)
+        try
         {
-            lock (_lock)
+            while (Dispatched < through && !_queue.IsEmpty && TryDispatchNext(idle))
             {
-                if (_queue.TryDequeue(out (long Revision, IReadOnlyList<Change> Changes) next))
+                foreach (WatchFeed feed in idle)
                 {
-                    Volatile.Write(ref _dispatched, next.Revision);
-                    Distribute(next.Revision, next.Changes, idle);
+                    feed.Run();
                 }
+
+                idle.Clear();
+            }
+        }
+        catch (Exception error)
+        {
+            // This may be the thread of a call, which would report the error only to its own client.
+            Supervisor.Fail(TaskName, error);
+            throw;
+        }
+    }
+
+    private bool TryDispatchNext(List<WatchFeed> idle)
+    {
+        lock (_lock)
+        {
+            if (_hasFailed || !_queue.TryDequeue(out (long Revision, IReadOnlyList<Change> Changes) next))
+            {
+                return false;
             }
 
-            idle.ForEach(feed => feed.Run());
-            idle.Clear();
+            _hasFailed = true;
+            Volatile.Write(ref _dispatched, next.Revision);
+            Distribute(next.Revision, next.Changes, idle);
+            _hasFailed = false;
+            return true;
         }
     }
 

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 
@@ -9,7 +10,7 @@ namespace Quorate.Proxy.Api;
 /// Ends streams if the cluster loses its leader and the client has asked for that (spec 02 §7.6). Members do this for their own
 /// streams. But the proxy moves its streams to another member then, so its clients would not notice.
 /// </summary>
-internal sealed class LeaderGuard(EtcdClient client)
+internal sealed class LeaderGuard(EtcdClient client, Supervisor supervisor)
 {
     private const string Header = "hasleader";
 
@@ -62,7 +63,7 @@ internal sealed class LeaderGuard(EtcdClient client)
             if (!_isAsking)
             {
                 _isAsking = true;
-                _ = AskAsync();
+                supervisor.Run("leader-check", AskAsync, CancellationToken.None);
             }
 
             return _lost.Token;

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Http.Listening;
 using Quorate.Proxy.Commands;
@@ -61,6 +62,7 @@ internal static class GatewayCommand
 
         TimeSpan retry = options.RetryDelay;
         var gateway = new TcpGateway(listener, targets, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
+        ProcessGuard.Start(log);
         InitDaemon.Notify(log);
         log.Info("ready to proxy client requests", ("endpoints", targets.Select(target => $"{target.Host}:{target.Port}")));
         await gateway.RunAsync(CancellationToken.None).ConfigureAwait(false);

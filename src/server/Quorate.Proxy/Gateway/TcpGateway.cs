@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
 using Quorate.Server.Logging;
 using Quorate.Transport;
@@ -19,18 +20,19 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
     private static readonly TimeSpan s_memberSilence = TimeSpan.FromMinutes(1);
 
     private readonly GatewayTarget[] _targets = [.. services.Select(service => new GatewayTarget(service))];
+    private readonly Supervisor _supervisor = Supervisor.ForProcess(log);
     private int _turn = -1;
 
     /// <summary>Forwards connections until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
-        Task retrying = RetryAsync(cancellation);
+        Task retrying = _supervisor.RunAsync("endpoint-check", () => RetryAsync(cancellation), cancellation);
         while (!cancellation.IsCancellationRequested)
         {
             try
             {
                 Socket client = await listener.AcceptAsync(cancellation).ConfigureAwait(false);
-                _ = ServeAsync(client, cancellation);
+                _supervisor.Observe("connection", ServeAsync(client, cancellation));
             }
             catch (OperationCanceledException)
             {

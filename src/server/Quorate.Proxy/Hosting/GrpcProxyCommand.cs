@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Commands;
@@ -40,6 +41,7 @@ internal static class GrpcProxyCommand
 
         using var log = new EtcdLog(options.LogsDebug ? LogLevel.Debug : LogLevel.Info, ["default"], isConsole: false,
             TimeProvider.System);
+        ProcessGuard.Start(log);
         using var ending = new TerminationSignal();
         await using ProxyServer server = await ProxyServer.StartAsync(options, log, ending.Token).ConfigureAwait(false);
         log.Info("started gRPC proxy", ("address", options.Listen.Address));

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Hosting;
@@ -53,7 +54,10 @@ internal sealed class ProxyServer : IAsyncDisposable
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
 
         // The proxy has no keys and no log, so its budget is half of the heap instead of a third.
-        _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)));
+        _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)))
+        {
+            Supervisor = Supervisor.ForProcess(log),
+        };
         string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
         _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
@@ -62,10 +66,13 @@ internal sealed class ProxyServer : IAsyncDisposable
         var calls = new GrpcDispatcher(MakeMethods(options.LogsCalls ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             clients.Limits, new AccountFinder(_accounts));
+        Supervisor.RegisterMetrics(_metrics.Registry);
         BudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
     }
 
     private EtcdClient Keys { get; }
+
+    private Supervisor Supervisor => _accounts.Supervisor;
 
     public static async Task<ProxyServer> StartAsync(GrpcProxyOptions options, EtcdLog log, CancellationToken cancellation)
     {
@@ -77,7 +84,9 @@ internal sealed class ProxyServer : IAsyncDisposable
             log.Info("listening for gRPC proxy client requests", ("address", options.Listen.Address));
             MemberSide members = await MemberSide.FromAsync(options.Upstream, options.Discovery, log).ConfigureAwait(false);
             var server = new ProxyServer(options, members, clients, log);
-            var listeners = new HttpListeners(sockets);
+            var listeners = new HttpListeners(sockets, server.Supervisor, log);
+            listeners.RegisterMetrics(server._metrics.Registry);
+            FairScheduler.Shared.Prepare();
             var gate = new TlsGate(clients.Tls, "client", checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
                 application => application.Run(server._http.HandleAsync),
@@ -90,7 +99,9 @@ internal sealed class ProxyServer : IAsyncDisposable
                 log.Info("gRPC proxy listening for metrics", ("address", options.Listen.MetricsUrl));
             }
 
-            server._registering = server._registration.RunAsync(server._closing.Token);
+            CancellationToken closing = server._closing.Token;
+            server._registering =
+                server.Supervisor.RunAsync("registration", () => server._registration.RunAsync(closing), closing);
             return server;
         }
         catch (IOException error)
@@ -123,11 +134,11 @@ internal sealed class ProxyServer : IAsyncDisposable
     {
         var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
-        var leader = new LeaderGuard(_client);
+        var leader = new LeaderGuard(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
         Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));
-        Lease.BindService(methods, new LeaseProxy(upstream, _renewing, cache, leader));
+        Lease.BindService(methods, new LeaseProxy(upstream, _renewing, cache, leader, Supervisor));
         Cluster.BindService(methods, new ClusterProxy(upstream, _registration));
         Health.BindService(methods, new HealthProxy());
         new ForwardedServices(upstream, methods).Bind();

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
@@ -14,7 +15,8 @@ namespace Quorate.Proxy.Leases;
 /// the same lease at the same time, it sends only one request.
 /// </summary>
 /// <param name="renewing">The client for the streams of renewals.</param>
-internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderGuard leader) : Lease.LeaseBase
+internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderGuard leader,
+    Supervisor supervisor) : Lease.LeaseBase
 {
     /// <summary>The maximum number of unanswered renewals per client.</summary>
     private const int MaxConcurrent = 1024;
@@ -85,7 +87,7 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
         }
 
         Task<LeaseKeepAliveResponse> AskAsync(long id) =>
-            _renewals.GetOrAdd((caller, (long)((ulong)id % Streams)), key => new Renewals(renewing, headers,
+            _renewals.GetOrAdd((caller, (long)((ulong)id % Streams)), key => new Renewals(renewing, headers, supervisor,
                 ended => _renewals.TryRemove(new KeyValuePair<(string, long), Renewals>(key, ended))))
                     .RenewAsync(id, ending.Token);
 

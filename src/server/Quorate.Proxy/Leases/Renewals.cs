@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 
@@ -11,7 +12,7 @@ namespace Quorate.Proxy.Leases;
 /// Renews leases for clients of the same user, over one stream to a member. The stream is opened with the first renewal, and
 /// again at another member after a failure. It is closed after a minute without renewals.
 /// </summary>
-internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renewals> ended)
+internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor supervisor, Action<Renewals> ended)
 {
     private const int MaxWaits = 10;
 
@@ -121,7 +122,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
             .OpenAtAsync((calls, options) => new Lease.LeaseClient(calls).LeaseKeepAlive(options.WithHeaders(headers)),
                 CancellationToken.None).ConfigureAwait(false);
         _stream = stream;
-        _ = ReadAsync(stream);
+        supervisor.Observe("renewals", ReadAsync(stream));
         return stream;
     }
 
@@ -152,6 +153,11 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Action<Renew
         catch (RpcException error)
         {
             Fail(stream, new RpcException(new Status(error.StatusCode, error.Status.Detail)));
+        }
+        catch (Exception error)
+        {
+            Fail(stream, new RpcException(new Status(StatusCode.Unavailable, error.Message)), isMembersFault: false);
+            throw;
         }
     }
 

@@ -129,8 +129,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
                 await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
-                _ = SendProgressAsync([.. _watchers.Values], cancellation)
-                    .ContinueWith(_ => CountAnswer(), TaskScheduler.Default);
+                account.Supervisor.Observe("call", AnswerProgressAsync(cancellation));
                 break;
         }
     }
@@ -191,6 +190,18 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
 
         return _nextId++;
+    }
+
+    private async Task AnswerProgressAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await SendProgressAsync([.. _watchers.Values], cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            CountAnswer();
+        }
     }
 
     /// <summary>

@@ -42,7 +42,7 @@ internal sealed class SharedWatch
     {
         if (!Interlocked.Exchange(ref _hasStarted, true))
         {
-            _ = RunAsync();
+            _memory.Account.Supervisor.Require("watches", RunAsync());
         }
     }
 

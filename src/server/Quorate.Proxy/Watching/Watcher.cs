@@ -33,6 +33,7 @@ internal sealed class Watcher
         (_stream, _shared, Id, _request, Next) = (stream, shared, id, request, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
+        stream.Account.Supervisor.Require("watches", Running);
     }
 
     public long Id { get; }

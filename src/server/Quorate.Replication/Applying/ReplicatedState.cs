@@ -26,12 +26,13 @@ internal sealed class ReplicatedState
             StoresCheckpoints = StoresCheckpoints(cluster.View),
         };
         Keyspace = new Keyspace(backend, Leases);
+        Keyspace.OldStates.Supervisor = options.Supervisor;
         Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * 7;
         Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 6;
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
-        Watches = new WatchHub(Keyspace);
+        Watches = new WatchHub(Keyspace) { Supervisor = options.Supervisor };
         var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost);
         Auth = new AuthStore(backend, authOptions, options.Time) { OrdersByEnd = () => cluster.View.IsAtLeast(7) };
         Alarms = new AlarmStore(backend, id, options.NumberFileOf("alarm"));

@@ -27,28 +27,21 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     public async Task RunAsync()
     {
-        try
+        ClusterView? seen = null;
+        bool hadAuthentication = false;
+        for (int ticksLeft = TicksPerRound; ; ticksLeft--)
         {
-            ClusterView? seen = null;
-            bool hadAuthentication = false;
-            for (int ticksLeft = TicksPerRound; ; ticksLeft--)
+            await _options.Time.PauseAsync(s_tick, member.Ending).ConfigureAwait(false);
+            if (!member.IsReady || !ReferenceEquals(seen, member.Cluster))
             {
-                await _options.Time.PauseAsync(s_tick, member.Ending).ConfigureAwait(false);
-                if (!member.IsReady || !ReferenceEquals(seen, member.Cluster))
-                {
-                    (seen, ticksLeft) = (member.Cluster, TicksAfterChange);
-                }
-
-                if (member.IsReady && (ticksLeft <= 0 || hadAuthentication != member.Auth.IsEnabled))
-                {
-                    (hadAuthentication, ticksLeft) = (member.Auth.IsEnabled, TicksPerRound);
-                    await CheckAsync(member.Cluster).ConfigureAwait(false);
-                }
+                (seen, ticksLeft) = (member.Cluster, TicksAfterChange);
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
+
+            if (member.IsReady && (ticksLeft <= 0 || hadAuthentication != member.Auth.IsEnabled))
+            {
+                (hadAuthentication, ticksLeft) = (member.Auth.IsEnabled, TicksPerRound);
+                await CheckAsync(member.Cluster).ConfigureAwait(false);
+            }
         }
     }
 

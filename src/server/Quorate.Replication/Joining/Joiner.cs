@@ -63,7 +63,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
         Member member = await Member.StartAsync(start, transport, cancellation, identified).ConfigureAwait(false);
         Settled = new Settling(settings, member, network, transport).RunAsync();
-        _ = new JoinWatch(settings, member, network, transport).RunAsync();
+        member.Options.Supervisor.Run("join-checks", new JoinWatch(settings, member, network, transport).RunAsync, member.Ending);
         return member;
     }
 

@@ -16,17 +16,8 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     /// Completes when nothing is left to do, or when the member ends. It does not watch after that: an operator may change the
     /// peer URLs of a member before moving it.
     /// </summary>
-    public async Task RunAsync()
-    {
-        try
-        {
-            await new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-        }
-    }
+    public Task RunAsync() => _options.Supervisor.RunAsync("settling",
+        () => new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
 
     /// <summary>The error of a cluster of one whose --join leads to another cluster.</summary>
     public static BootstrapException TwoClusters(MemberOptions options, ulong clusterId, MemberListing other) =>

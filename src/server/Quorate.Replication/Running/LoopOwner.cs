@@ -30,7 +30,7 @@ internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission 
 
     public void BeginLeading() => tasks.BeginLeading();
 
-    public void HandleRemoval() => _ = removal.EndAsync(s_lingerAfterRemoval);
+    public void HandleRemoval() => removal.BeginEnd(s_lingerAfterRemoval);
 
     public void HandleClusterVersion() => tasks.HandleClusterVersion();
 

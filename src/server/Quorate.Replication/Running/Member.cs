@@ -210,7 +210,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation)
     {
         var call = new CallbackProposal(proposer);
-        _ = call.ReportAsync(_proposer.Propose(request, call, cancellation));
+        _local.Supervisor.Observe("call", call.ReportAsync(_proposer.Propose(request, call, cancellation)));
     }
 
     ValueTask<object> IMember.ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
@@ -281,7 +281,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public void ReportSnapshot(ulong id, bool failed) =>
         _local.Inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
 
-    public void ReportRemoved() => _ = _parts.Removal.EndIfConfirmedAsync();
+    public void ReportRemoved() => _local.Supervisor.Observe("removal", _parts.Removal.EndIfConfirmedAsync());
 
     void IPeerHandler.ReportStopped(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Stopped, id));
 

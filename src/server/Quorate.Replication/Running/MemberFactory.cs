@@ -1,4 +1,5 @@
 using Quorate.Auth;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
@@ -26,7 +27,11 @@ internal static class MemberFactory
         {
             KeepsOldLog = options.MaxWals == 0,
         };
-        options = options with { Files = new ReservingFileSystem(options.Files, disk) };
+        options = options with
+        {
+            Files = new ReservingFileSystem(options.Files, disk),
+            Supervisor = options.Supervisor == Supervisor.Default ? new(options.Log, options.Time) : options.Supervisor,
+        };
         try
         {
             return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);

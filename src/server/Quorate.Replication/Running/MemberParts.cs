@@ -62,11 +62,11 @@ internal sealed class MemberParts
         if (Local.Cluster.Removed.Contains(Local.Id))
         {
             // The member stopped before the others knew of its removal.
-            _ = Removal.EndAsync(TimeSpan.Zero);
+            Removal.BeginEnd(TimeSpan.Zero);
         }
 
-        _ = Survey.RunAsync();
-        _ = new PeerChecks(Local).RunAsync();
+        Local.Supervisor.Run("cluster-survey", Survey.RunAsync, Local.Ending);
+        Local.Supervisor.Run("peer-checks", new PeerChecks(Local).RunAsync, Local.Ending);
         DivergenceCheck.Start();
         Local.Lifetime.SetRunning();
     }
@@ -81,7 +81,7 @@ internal sealed class MemberParts
         }
 
         await Local.Transport.StopAsync().ConfigureAwait(false);
-        await DivergenceCheck.Ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await DivergenceCheck.Ended.ConfigureAwait(false);
         ReplicatedState.Backend.Dispose();
     }
 }

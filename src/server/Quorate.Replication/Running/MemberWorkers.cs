@@ -1,4 +1,5 @@
 using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Watching;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
@@ -38,7 +39,7 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
                 worker.StartThread();
             }
 
-            _ = applier.ReplicatedState.Watches.RunAsync(local.Ending);
+            local.Supervisor.Require(WatchHub.TaskName, applier.ReplicatedState.Watches.RunAsync(local.Ending));
         }
 
         foreach (Worker worker in _workers)

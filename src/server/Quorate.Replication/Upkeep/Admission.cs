@@ -111,7 +111,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
 
         if (isFirst)
         {
-            _ = AskAsync(peer, urls);
+            local.Supervisor.Observe("admission", AskAsync(peer, urls));
         }
 
         return true;

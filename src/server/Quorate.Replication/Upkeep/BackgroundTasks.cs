@@ -33,32 +33,39 @@ public sealed class BackgroundTasks : IAsyncDisposable
         if (options.Retention.Period > TimeSpan.Zero)
         {
             NumberFile samples = member.Options.NumberFileOf("compaction");
-            _tasks.Add(new PeriodicCompaction(target, options.Retention.Period, time) { File = samples }.RunAsync(_ending.Token));
+            Start("compaction", () =>
+                new PeriodicCompaction(target, options.Retention.Period, time) { File = samples }.RunAsync(_ending.Token));
         }
         else if (options.Retention.Revisions > 0)
         {
-            _tasks.Add(new RevisionCompaction(target, options.Retention.Revisions, time).RunAsync(_ending.Token));
+            Start("compaction", () => new RevisionCompaction(target, options.Retention.Revisions, time).RunAsync(_ending.Token));
         }
 
         var checks = new CorruptionChecks(member, transport);
         if (options.CorruptionCheckInterval > TimeSpan.Zero)
         {
-            _tasks.Add(RepeatAsync(options.CorruptionCheckInterval, checks.CheckPeriodicallyAsync, "failed to check hash KV"));
+            Repeat("hash-check", options.CorruptionCheckInterval, checks.CheckPeriodicallyAsync, "failed to check hash KV");
         }
 
-        _tasks.Add(RepeatAsync(options.CompactionHashInterval,
-            stop => checks.CheckCompactionsAsync(options.CompactionHashAlarm, stop), "failed compaction hash check"));
-        _tasks.Add(RepeatAsync(s_spaceInterval, _ => WatchSpace(), "failed to check the database size"));
-        _tasks.Add(RepeatAsync(s_spaceInterval, _ => WatchFiles(), "failed to count open files"));
-        _tasks.Add(RepeatAsync(s_stallInterval, _ => WatchStalls(), "failed to look for stalls"));
+        Repeat("hash-check", options.CompactionHashInterval,
+            stop => checks.CheckCompactionsAsync(options.CompactionHashAlarm, stop), "failed compaction hash check");
+        Repeat("space-check", s_spaceInterval, _ => WatchSpace(), "failed to check the database size");
+        Repeat("file-check", s_spaceInterval, _ => WatchFiles(), "failed to count open files");
+        Repeat("stall-check", s_stallInterval, _ => WatchStalls(), "failed to look for stalls");
     }
 
     public async ValueTask DisposeAsync()
     {
         await _ending.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_tasks).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await Task.WhenAll(_tasks).ConfigureAwait(false);
         _ending.Dispose();
     }
+
+    private void Start(string name, Func<Task> loop) =>
+        _tasks.Add(_member.Options.Supervisor.RunAsync(name, loop, _ending.Token));
+
+    private void Repeat(string name, TimeSpan interval, Func<CancellationToken, Task> round, string failure) =>
+        Start(name, () => RepeatAsync(interval, round, failure));
 
     private async Task RepeatAsync(TimeSpan interval, Func<CancellationToken, Task> round, string failure)
     {

@@ -22,30 +22,23 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
 
     public async Task RunAsync()
     {
-        try
+        if (local.IsRestart && !_options.UsesJoin && local.Cluster.Members.Count > 1 && DescribeMove() is { } move)
         {
-            if (local.IsRestart && !_options.UsesJoin && local.Cluster.Members.Count > 1 && DescribeMove() is { } move)
-            {
-                _log.Warn("this member advertises other peer URLs than its cluster has stored", _log.Local, ("error", move),
-                    ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
-                        + $"--peer-urls={string.Join(',', _options.PeerUrls)}`"));
-            }
-
-            // An ordinary election takes up to two election timeouts. It needs no explanation.
-            bool hadLeader = true;
-            while (true)
-            {
-                bool hasLeader = local.LeaderId != 0;
-                bool hasAsked = hasLeader ? await LearnHistoryAsync().ConfigureAwait(false)
-                    : !hadLeader && await ExplainAsync().ConfigureAwait(false);
-                hadLeader = hasLeader;
-                await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, local.Ending)
-                    .ConfigureAwait(false);
-            }
+            _log.Warn("this member advertises other peer URLs than its cluster has stored", _log.Local, ("error", move),
+                ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
+                    + $"--peer-urls={string.Join(',', _options.PeerUrls)}`"));
         }
-        catch (OperationCanceledException)
+
+        // An ordinary election takes up to two election timeouts. It needs no explanation.
+        bool hadLeader = true;
+        while (true)
         {
-            // The member is stopping.
+            bool hasLeader = local.LeaderId != 0;
+            bool hasAsked = hasLeader ? await LearnHistoryAsync().ConfigureAwait(false)
+                : !hadLeader && await ExplainAsync().ConfigureAwait(false);
+            hadLeader = hasLeader;
+            await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, local.Ending)
+                .ConfigureAwait(false);
         }
     }
 

@@ -23,6 +23,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
         if (local.IsLeader && _check.IsCompleted)
         {
             _check = CheckAsync();
+            local.Supervisor.Observe("cluster-version", _check);
         }
     }
 

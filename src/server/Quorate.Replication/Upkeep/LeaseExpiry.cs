@@ -19,6 +19,7 @@ internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, P
         if (_revoking.IsCompleted)
         {
             _revoking = RevokeAllAsync(local.State.Term);
+            local.Supervisor.Observe("lease-expiry", _revoking);
         }
     }
 

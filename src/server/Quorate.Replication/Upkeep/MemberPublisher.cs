@@ -20,6 +20,7 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
         if (!local.IsReady && !local.Lifetime.IsRemoved && !local.Cluster.Removed.Contains(local.Id) && _attempt.IsCompleted)
         {
             _attempt = PublishAsync();
+            local.Supervisor.Observe("publishing", _attempt);
         }
     }
 

@@ -42,7 +42,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     {
         if (!local.Disk.HasSpace && Interlocked.Exchange(ref _isAsking, 1) == 0)
         {
-            _ = CheckDiskAsync();
+            local.Supervisor.Observe("space-alarm", CheckDiskAsync());
         }
     }
 
@@ -61,7 +61,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         {
             local.Log.Info("there is free space again; disarming the NOSPACE alarm", local.Log.Local);
             _lastNeeded = _time.GetTimestamp();
-            _ = ProposeAsync(AlarmAction.Deactivate);
+            local.Supervisor.Observe("space-alarm", ProposeAsync(AlarmAction.Deactivate));
         }
     }
 
@@ -90,17 +90,23 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
 
             // The alarm may come back in a snapshot, which does not say who raised it.
             applier.Call(() => _alarms.SetAutomatic(_alarms.IsAutomatic || !IsRaised));
-            _ = ProposeAsync(AlarmAction.Activate);
+            local.Supervisor.Observe("space-alarm", ProposeAsync(AlarmAction.Activate));
         }
     }
 
     private async Task ProposeAsync(AlarmAction action)
     {
-        _isUnconfirmed = !await proposer.TryProposeAsync(new InternalRaftRequest
+        try
         {
-            Header = new RequestHeader { Username = AlarmStore.AutomaticUser },
-            Alarm = new AlarmRequest { Action = action, MemberID = local.Id, Alarm = AlarmType.Nospace },
-        }).ConfigureAwait(false);
-        Volatile.Write(ref _isProposing, 0);
+            _isUnconfirmed = !await proposer.TryProposeAsync(new InternalRaftRequest
+            {
+                Header = new RequestHeader { Username = AlarmStore.AutomaticUser },
+                Alarm = new AlarmRequest { Action = action, MemberID = local.Id, Alarm = AlarmType.Nospace },
+            }).ConfigureAwait(false);
+        }
+        finally
+        {
+            Volatile.Write(ref _isProposing, 0);
+        }
     }
 }

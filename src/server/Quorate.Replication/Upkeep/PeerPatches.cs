@@ -32,6 +32,7 @@ internal sealed class PeerPatches(MemberContext local)
             (_checked, _last) = (local.Cluster, _time.GetTimestamp());
             ClusterView view = _checked;
             _check = local.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
+            local.Supervisor.Observe("peer-versions", _check);
         }
     }
 

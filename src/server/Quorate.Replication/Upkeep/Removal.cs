@@ -79,6 +79,9 @@ internal sealed class Removal(MemberContext local)
         }
     }
 
+    /// <inheritdoc cref="EndAsync"/>
+    public void BeginEnd(TimeSpan linger) => local.Supervisor.Require("removal", EndAsync(linger));
+
     /// <summary>Ends the removed member when the remaining members no longer need it.</summary>
     /// <param name="linger">How long it answers its peers in any case.</param>
     public async Task EndAsync(TimeSpan linger)
@@ -111,6 +114,11 @@ internal sealed class Removal(MemberContext local)
         catch (OperationCanceledException)
         {
             // The member stops anyway.
+        }
+        catch (Exception error)
+        {
+            // It has stopped serving, and nothing else would end it.
+            local.Lifetime.Fail("removal", error);
         }
     }
 

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Microsoft.AspNetCore.Http;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Server.Browser;
 
@@ -11,7 +12,7 @@ namespace Quorate.Server.Browser;
 /// others at their client URLs. They have the user's token, and never a certificate of the member.
 /// </summary>
 /// <param name="maxMessageBytes">The largest request that the member accepts. A response with one key is no larger.</param>
-internal sealed class CallerClients(int maxMessageBytes)
+internal sealed class CallerClients(int maxMessageBytes, Supervisor supervisor)
 {
     /// <summary>Stands for this member, and is never dialled.</summary>
     private const string Self = "0.0.0.0:1";
@@ -23,6 +24,7 @@ internal sealed class CallerClients(int maxMessageBytes)
     private static readonly TimeSpan s_distrust = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<string, long> _untrustedAt = new();
+    private readonly Supervisor _supervisor = supervisor;
 
     /// <param name="token">Empty for none.</param>
     /// <param name="serve">Handles a gRPC call at this member.</param>
@@ -56,7 +58,7 @@ internal sealed class CallerClients(int maxMessageBytes)
             Uri url = request.RequestUri!;
             if (url.Authority == Self)
             {
-                return LocalGrpcCall.Start(request, serve, cancellationToken);
+                return LocalGrpcCall.Start(request, serve, owner._supervisor, cancellationToken);
             }
 
             if (findObstacle(url) is { } obstacle)

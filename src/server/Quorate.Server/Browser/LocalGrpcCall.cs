@@ -4,6 +4,7 @@ using System.Net.Http.Headers;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Server.Browser;
 
@@ -24,11 +25,13 @@ internal sealed class LocalGrpcCall : IHttpResponseTrailersFeature, IHttpRequest
     public CancellationToken RequestAborted { get; set; }
 
     /// <param name="cancellation">gRPC cancels it whenever a call ends early, also after its response has begun.</param>
-    public static HttpResponseMessage Start(HttpRequestMessage request, RequestDelegate serve, CancellationToken cancellation)
+    public static HttpResponseMessage Start(HttpRequestMessage request, RequestDelegate serve, Supervisor supervisor,
+        CancellationToken cancellation)
     {
         var call = new LocalGrpcCall();
         call.Prepare(request);
-        _ = Task.Run(() => call.RunAsync(request.Content!, serve, cancellation), CancellationToken.None);
+        supervisor.Observe("call", Task.Run(
+            () => Task.WhenAll(call.SendAsync(request.Content!), call.RunAsync(serve, cancellation)), CancellationToken.None));
         return call._response;
     }
 
@@ -54,10 +57,9 @@ internal sealed class LocalGrpcCall : IHttpResponseTrailersFeature, IHttpRequest
         _response.Content = new StreamContent(_output.Reader.AsStream()) { Headers = { ContentType = new("application/grpc") } };
     }
 
-    private async Task RunAsync(HttpContent content, RequestDelegate serve, CancellationToken cancellation)
+    private async Task RunAsync(RequestDelegate serve, CancellationToken cancellation)
     {
         await using CancellationTokenRegistration leaving = cancellation.Register(Abort);
-        _ = SendAsync(content);
         Task serving = serve(_http);
         await serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 

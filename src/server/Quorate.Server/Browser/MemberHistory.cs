@@ -14,6 +14,8 @@ namespace Quorate.Server.Browser;
 /// </summary>
 internal sealed class MemberHistory
 {
+    private const string TaskName = "load-samples";
+
     /// <summary>An hour of samples.</summary>
     private const int MaxSamples = 361;
 
@@ -33,8 +35,8 @@ internal sealed class MemberHistory
     public MemberHistory(IMember member)
     {
         _member = member;
-        _timer = member.Options.Time.CreateTimer(static state => ((MemberHistory)state!).Step(), this, TimeSpan.Zero, s_step);
-        member.Stopped.ContinueWith(_ => _timer.Dispose(), TaskScheduler.Default);
+        _timer = member.Options.Time.CreateTimer(static state => ((MemberHistory)state!).Tick(), this, TimeSpan.Zero, s_step);
+        member.Options.Supervisor.Observe(TaskName, member.Stopped.ContinueWith(_ => _timer.Dispose(), TaskScheduler.Default));
     }
 
     /// <summary>Pairs of Unix seconds and the revision that the store had then, where it had changed; the latest last.</summary>
@@ -99,6 +101,18 @@ internal sealed class MemberHistory
         catch (Exception refusal) when (refusal is EtcdException or AuthException)
         {
             return false;
+        }
+    }
+
+    private void Tick()
+    {
+        try
+        {
+            Step();
+        }
+        catch (Exception error)
+        {
+            _member.Options.Supervisor.Report(TaskName, error);
         }
     }
 

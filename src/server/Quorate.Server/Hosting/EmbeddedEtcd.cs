@@ -53,7 +53,8 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
         using CancellationTokenRegistration forwarding = cancellationToken.Register(_cancelled.Cancel);
         _hostStarts.TrySetResult();
         _server = await BindPorts().ConfigureAwait(false);
-        _ = WatchAsync(_server);
+        EtcdServer server = _server;
+        server.Supervisor.Run("host", () => WatchAsync(server), _lifetime.ApplicationStopping);
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)

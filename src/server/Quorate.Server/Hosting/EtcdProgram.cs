@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using Quorate.Auth;
 using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Raft;
 using Quorate.Server.Api.Services;
@@ -101,9 +102,15 @@ public static partial class EtcdProgram
 
         LogRunning(log, arguments);
         SettingNotes.WriteFlagWarnings(options, log);
+        ProcessGuard.Start(log);
         try
         {
             return await ServeAsync(options, log).ConfigureAwait(false);
+        }
+        catch (OutOfMemoryException error) when (ProcessGuard.Current is { } guard)
+        {
+            guard.Exit("main", error);
+            return Failed;
         }
         catch (Exception error)
         {
@@ -169,7 +176,7 @@ public static partial class EtcdProgram
         await using (server)
         {
             InitDaemon.Notify(log);
-            _ = IdleMemory.ReleaseAsync();
+            server.Supervisor.Run("idle-memory", () => IdleMemory.ReleaseAsync(server.Ending), server.Ending);
             await Task.WhenAny(server.Stopped, signalled.Task).ConfigureAwait(false);
             if (signalled.Task.IsCompleted)
             {

@@ -28,7 +28,8 @@ public sealed partial class EtcdServer
         _member.Options.Metrics.Attach(_member);
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
         _member.Options.Metrics.AttachFeatures(_options.Gates.All);
-        _ = tls.WatchAsync(_member);
+        listeners.RegisterMetrics(_member.Options.Metrics.Registry);
+        tls.Watch(_member);
         Task peers = ServePeersAsync(peerSide, transport);
         Func<Task> serveClients;
         try
@@ -64,7 +65,7 @@ public sealed partial class EtcdServer
 
         await waiting.DisposeAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
-        _ = Task.Run(_api.PrepareGateway, CancellationToken.None);
+        Supervisor.Observe("gateway", Task.Run(_api.PrepareGateway, CancellationToken.None));
     }
 
     /// <summary>A member whose writes wait for free space cannot become ready. It still serves what it has.</summary>

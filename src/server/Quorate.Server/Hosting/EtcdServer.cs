@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Builder;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Callers;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Recording;
@@ -42,6 +43,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _log = log;
         _services = new ServiceContext(member, ComponentOptions.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
+        Supervisor.RegisterMetrics(member.Options.Metrics.Registry);
         BudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
             .Gauges("quorate_build_info", "Quorate's version and commit, as labels, with the value 1.", "commit", "version")
@@ -61,6 +63,11 @@ public sealed partial class EtcdServer : IAsyncDisposable
 
     /// <summary>Completes with the reason when the member stops by itself.</summary>
     public Task<string> Stopped => _member.Stopped;
+
+    internal Supervisor Supervisor => _member.Options.Supervisor;
+
+    /// <summary>Is cancelled when the member begins to end.</summary>
+    internal CancellationToken Ending => _member.Ending;
 
     /// <summary>Whether <see cref="StopAsync"/> was called.</summary>
     internal bool IsStopping => Volatile.Read(ref _isStopped) != 0;

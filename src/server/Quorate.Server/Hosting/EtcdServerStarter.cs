@@ -1,3 +1,6 @@
+using Quorate.Auth;
+using Quorate.Diagnostics.Supervision;
+using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Replication.Joining;
@@ -53,8 +56,11 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     private async Task<EtcdServer> RetryUntilStartedAsync(EtcdOptions options, CancellationToken cancellation)
     {
+        FairScheduler.Shared.Prepare();
+        PasswordWork.Prepare();
         while (true)
         {
+            ProcessGuard.Current?.Resume();
             using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
             Prepared prepared = await PrepareAsync(options, sockets, cancellation).ConfigureAwait(false);
             try
@@ -117,14 +123,19 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     {
         (EtcdOptions options, OperationsOptions operations, TlsSettings tls, bool isInitialized) = prepared;
         PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
-        var listeners = new HttpListeners(sockets);
+        var supervisor = Supervisor.ForProcess(log);
+        var listeners = new HttpListeners(sockets, supervisor, log);
         PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
         await using PeerSide peers = PeerSide.Begin(listeners, options, tls.Peers, transport, log,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
 
-        MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with { LeaseTime = LeaseTime };
+        MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
+        {
+            LeaseTime = LeaseTime,
+            Supervisor = supervisor,
+        };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
-        await using var waiting = new WaitingPorts(sockets, tls.Clients, log);
+        await using var waiting = new WaitingPorts(listeners, tls.Clients, log);
         if (joiner is not null && !isInitialized)
         {
             await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],

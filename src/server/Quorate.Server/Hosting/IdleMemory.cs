@@ -17,27 +17,21 @@ internal static class IdleMemory
 
     private static readonly TimeSpan s_delay = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
-    private static int s_isRunning;
 
     /// <summary>Releases once after the start, then whenever the process has grown and is idle.</summary>
-    public static async Task ReleaseAsync()
+    public static async Task ReleaseAsync(CancellationToken stop)
     {
-        if (Interlocked.Exchange(ref s_isRunning, 1) != 0)
-        {
-            return;
-        }
-
-        await Task.Delay(s_delay).ConfigureAwait(false);
+        await Task.Delay(s_delay, stop).ConfigureAwait(false);
         TryCompact();
         for (long settled = 0; ;)
         {
             long allocated = GC.GetTotalAllocatedBytes();
-            await Task.Delay(s_interval).ConfigureAwait(false);
+            await Task.Delay(s_interval, stop).ConfigureAwait(false);
             if (GC.GetTotalAllocatedBytes() - allocated < IdleAllocations && Committed > settled + Growth)
             {
                 // A collection in the background shows how much is alive without stopping anything.
                 GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
-                await Task.Delay(s_delay).ConfigureAwait(false);
+                await Task.Delay(s_delay, stop).ConfigureAwait(false);
                 settled = TryCompact() ? GC.GetTotalMemory(forceFullCollection: false) : Committed;
             }
         }

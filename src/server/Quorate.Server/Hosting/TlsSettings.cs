@@ -57,8 +57,8 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         | (_flags.TlsMaxVersion.Value == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
 
     /// <summary>Reports on the certificates until the member stops.</summary>
-    public Task WatchAsync(Member member) => new CertificateWatch(member, [.. ListUses()], _secret is null ? null
-        : new SecretWatch(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).RunAsync();
+    public void Watch(Member member) => new CertificateWatch(member, [.. ListUses()], _secret is null ? null
+        : new SecretWatch(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
 
     private static ReloadingFile<ClusterSecret>? OpenSecret(SecretFlags flags, EtcdLog log)
     {

@@ -55,14 +55,14 @@ internal sealed class Peer : IAsyncDisposable
         _counters = new PeerCounters(transport.Metrics, transport.Identity.Id, id);
         for (int worker = 0; worker < PipelineWorkers; worker++)
         {
-            _tasks.Add(Task.Run(PostAllAsync));
+            Start(PostAllAsync);
         }
 
         if (!isRemote)
         {
-            _tasks.Add(Task.Run(() => DialAsync("msgapp", isAppendStream: true)));
-            _tasks.Add(Task.Run(() => DialAsync("message", isAppendStream: false)));
-            _tasks.Add(Task.Run(ProbeAsync));
+            Start(() => DialAsync("msgapp", isAppendStream: true));
+            Start(() => DialAsync("message", isAppendStream: false));
+            Start(ProbeAsync);
         }
     }
 
@@ -220,21 +220,16 @@ internal sealed class Peer : IAsyncDisposable
         _stopped.Dispose();
     }
 
+    private void Start(Func<Task> loop) => _tasks.Add(_transport.Supervisor.RunAsync("peer", () => Task.Run(loop), Gone));
+
     private async Task PostAllAsync()
     {
-        try
+        while (await _pipeline.Reader.WaitToReadAsync(_stopped.Token).ConfigureAwait(false))
         {
-            while (await _pipeline.Reader.WaitToReadAsync(_stopped.Token).ConfigureAwait(false))
+            while (_pipeline.Reader.TryRead(out Message? message))
             {
-                while (_pipeline.Reader.TryRead(out Message? message))
-                {
-                    await PostAsync(message).ConfigureAwait(false);
-                }
+                await PostAsync(message).ConfigureAwait(false);
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The peer was removed, or this member stops.
         }
     }
 
@@ -317,49 +312,42 @@ internal sealed class Peer : IAsyncDisposable
         const double Weight = 0.125;
         TimeSpan smoothed = TimeSpan.Zero, sinceRecorded = s_recordInterval - s_probeInterval;
         using var timer = new PeriodicTimer(s_probeInterval, _transport.Time);
-        try
+        while (await timer.WaitForNextTickAsync(_stopped.Token).ConfigureAwait(false))
         {
-            while (await timer.WaitForNextTickAsync(_stopped.Token).ConfigureAwait(false))
+            sinceRecorded += s_probeInterval;
+            if (ActiveSince is null)
             {
-                sinceRecorded += s_probeInterval;
-                if (ActiveSince is null)
-                {
-                    _transport.Log.Warn("prober detected unhealthy status", ("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
-                        ("remote-peer-id", Id.ToString("x")), ("rtt", smoothed), ("error", _lastFailure),
-                        ("remote-peer-urls", Urls));
-                    continue;
-                }
+                _transport.Log.Warn("prober detected unhealthy status", ("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
+                    ("remote-peer-id", Id.ToString("x")), ("rtt", smoothed), ("error", _lastFailure),
+                    ("remote-peer-urls", Urls));
+                continue;
+            }
 
-                try
-                {
-                    long start = _transport.Time.GetTimestamp();
-                    using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
-                    timeout.CancelAfter(_transport.ReadTimeout);
-                    using HttpResponseMessage response = await _transport.Client.GetAsync($"{Url}/raft/probing", timeout.Token)
-                        .ConfigureAwait(false);
-                    TimeSpan took = _transport.Time.GetElapsedTime(start);
-                    smoothed = smoothed == TimeSpan.Zero ? took : smoothed + (Weight * (took - smoothed));
-                    if (sinceRecorded >= s_recordInterval)
-                    {
-                        PeerClock.Check(Id, await response.Content.ReadAsByteArrayAsync(timeout.Token).ConfigureAwait(false),
-                            _transport.Time.GetUtcNow(), took, _transport.Log);
-                    }
-                }
-                catch (Exception error) when (PeerTransport.IsFailure(error))
-                {
-                    continue;
-                }
-
+            try
+            {
+                long start = _transport.Time.GetTimestamp();
+                using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
+                timeout.CancelAfter(_transport.ReadTimeout);
+                using HttpResponseMessage response = await _transport.Client.GetAsync($"{Url}/raft/probing", timeout.Token)
+                    .ConfigureAwait(false);
+                TimeSpan took = _transport.Time.GetElapsedTime(start);
+                smoothed = smoothed == TimeSpan.Zero ? took : smoothed + (Weight * (took - smoothed));
                 if (sinceRecorded >= s_recordInterval)
                 {
-                    _counters.RoundTrips.Observe(smoothed);
-                    sinceRecorded = TimeSpan.Zero;
+                    PeerClock.Check(Id, await response.Content.ReadAsByteArrayAsync(timeout.Token).ConfigureAwait(false),
+                        _transport.Time.GetUtcNow(), took, _transport.Log);
                 }
             }
-        }
-        catch (OperationCanceledException)
-        {
-            // The peer was removed, or this member stops.
+            catch (Exception error) when (PeerTransport.IsFailure(error))
+            {
+                continue;
+            }
+
+            if (sinceRecorded >= s_recordInterval)
+            {
+                _counters.RoundTrips.Observe(smoothed);
+                sinceRecorded = TimeSpan.Zero;
+            }
         }
     }
 
@@ -393,14 +381,7 @@ internal sealed class Peer : IAsyncDisposable
 
             pause = _transport.Time.GetElapsedTime(start) >= s_redialInterval ? TimeSpan.Zero
                 : new TimeSpan(Math.Clamp(2 * pause.Ticks, s_shortestRedial.Ticks, s_redialInterval.Ticks));
-            try
-            {
-                await Task.Delay(pause, _transport.Time, _stopped.Token).ConfigureAwait(false);
-            }
-            catch (OperationCanceledException)
-            {
-                return;
-            }
+            await Task.Delay(pause, _transport.Time, _stopped.Token).ConfigureAwait(false);
         }
     }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Net;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc;
 using Quorate.Raft;
 using Quorate.Replication;
@@ -75,6 +76,8 @@ public sealed partial class PeerTransport : IPeerTransport
 
     internal MemberLog Log { get; private set; } = new(write: null);
 
+    internal Supervisor Supervisor { get; private set; } = Supervisor.Default;
+
     internal IPeerHandler Handler => _handler ?? throw new InvalidOperationException("the transport is not started");
 
     public void Start(IPeerHandler handler)
@@ -83,6 +86,7 @@ public sealed partial class PeerTransport : IPeerTransport
         if (handler is IMember member)
         {
             Metrics = member.Options.Metrics;
+            Supervisor = member.Options.Supervisor;
             Staged = new StagedDatabase(this, member.Options.Files, handler.SnapshotDirectory);
             Log = new MemberLog(member.Options.Log) { LocalId = member.Id.ToString("x") };
             Identity = new PeerIdentity(member.Id, member.ClusterId, member.AdvertisedVersion, member.Options.PeerUrls);
@@ -119,7 +123,7 @@ public sealed partial class PeerTransport : IPeerTransport
             if (_peers.TryRemove(id, out Peer? peer))
             {
                 Log.Info("removed remote peer", Log.Local, ("removed-remote-peer-id", id.ToString("x")));
-                _ = peer.DisposeAsync().AsTask();
+                Supervisor.Observe("peer", peer.DisposeAsync().AsTask());
             }
         }
     }

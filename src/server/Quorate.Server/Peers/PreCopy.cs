@@ -95,6 +95,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         bool isReady = (!HasBegun && backend.Size < LeastSize)
             || (_attempt.IsCompletedSuccessfully && _attempt.Result is { } since && _time.GetElapsedTime(since) < s_recent);
         _attempt = isReady ? Task.FromResult<long?>(null) : Task.Run(CopyAsync);
+        transport.Supervisor.Observe("snapshot", _attempt);
         return isReady;
     }
 
@@ -284,7 +285,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     private Session BeginSession()
     {
-        ITimer expiry = _time.CreateTimer(state => _ = ExpireAsync(), null, Lifetime, Lifetime);
+        ITimer expiry = _time.CreateTimer(_ => transport.Supervisor.Observe("snapshot", ExpireAsync()), null, Lifetime, Lifetime);
         return new Session(backend.BeginIncrementalCopy(), new TransferProgress(transport, peer.Id, isSending: true), expiry)
         {
             Active = _time.GetTimestamp(),

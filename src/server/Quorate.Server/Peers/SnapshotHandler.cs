@@ -242,7 +242,7 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
         {
             ClusterMember target = member.Cluster.Members[SenderOf(context)];
             bool takesPages = context.Request.Headers.ContainsKey(DatabaseReceiver.PagesHeader);
-            _ = Task.Run(() => transport.SendCopyAsync(target, token, member, takesPages));
+            transport.Supervisor.Observe("snapshot", Task.Run(() => transport.SendCopyAsync(target, token, member, takesPages)));
             context.Response.StatusCode = 202;
         }
     }

@@ -75,8 +75,7 @@ internal static class DeletedFiles
                 return Task.CompletedTask;
             }
 
-            Interlocked.Increment(ref s_waiting);
-            return Task.Factory.StartNew(() => Free(orphan), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+            return FreeInBackground(orphan);
         }
         finally
         {
@@ -111,6 +110,21 @@ internal static class DeletedFiles
         }
     }
 
+    private static Task FreeInBackground(SafeFileHandle file)
+    {
+        Interlocked.Increment(ref s_waiting);
+        try
+        {
+            return Task.Factory.StartNew(() => Free(file), default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        }
+        catch (TaskSchedulerException)
+        {
+            // The system refuses another thread, so the space is freed at once.
+            Close(file);
+            return Task.CompletedTask;
+        }
+    }
+
     private static void Free(SafeFileHandle file)
     {
         try
@@ -133,9 +147,14 @@ internal static class DeletedFiles
         }
         finally
         {
-            file.Dispose();
-            Interlocked.Decrement(ref s_waiting);
+            Close(file);
         }
+    }
+
+    private static void Close(SafeFileHandle file)
+    {
+        file.Dispose();
+        Interlocked.Decrement(ref s_waiting);
     }
 
     private static void Empty(SafeFileHandle file)

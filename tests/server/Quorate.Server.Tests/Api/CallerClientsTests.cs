@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Client;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Server.Browser;
@@ -20,7 +21,8 @@ public sealed class CallerClientsTests
         response.Kvs.Add(new KeyValue { Value = ByteString.CopyFrom(new byte[5 << 20]) });
         byte[] frame = [.. new byte[5], .. response.ToByteArray()];
         BinaryPrimitives.WriteInt32BigEndian(frame.AsSpan(1), frame.Length - 5);
-        await using EtcdClient client = new CallerClients(maxMessage).Create(new DefaultHttpContext(), "", async http =>
+        var clients = new CallerClients(maxMessage, Supervisor.Default);
+        await using EtcdClient client = clients.Create(new DefaultHttpContext(), "", async http =>
         {
             http.Response.Headers["grpc-status"] = "0";
             await http.Response.Body.WriteAsync(frame, http.RequestAborted);

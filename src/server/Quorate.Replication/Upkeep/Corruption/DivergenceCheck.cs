@@ -39,7 +39,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     /// <summary>Takes over the result of an earlier run. It must be called before the member serves anybody.</summary>
     public void Recall() => _response.Recall();
 
-    public void Start() => Ended = local.Options.DivergenceMode == DivergenceMode.Off ? Ended : RunAsync();
+    public void Start() => Ended = local.Options.DivergenceMode == DivergenceMode.Off ? Ended
+        : local.Supervisor.RunAsync("divergence-check", RunAsync, local.Ending);
 
     private async Task RunAsync()
     {
@@ -58,11 +59,6 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
                 or HttpRequestException)
             {
                 // The cluster has no leader, a peer has gone away, or this member is ending.
-            }
-            catch (Exception error)
-            {
-                // One bad answer must not end all later checks.
-                local.Log.Warn("failed to compare keys with peers", local.Log.Local, ("error", error.Message));
             }
         }
     }

@@ -40,7 +40,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     internal Accounts Accounts => AccountFinder.Accounts;
 
     /// <summary>Finds the account of each call.</summary>
-    internal AccountFinder AccountFinder { get; } = new(options.Accounts ?? new Accounts(FairScheduler.Shared, BudgetOf(member)))
+    internal AccountFinder AccountFinder { get; } = new(options.Accounts
+        ?? new Accounts(FairScheduler.Shared, BudgetOf(member)) { Supervisor = member.Options.Supervisor })
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),

@@ -23,7 +23,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
     private static readonly TimeSpan s_maxWait = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<(int Group, string Path), SemaphoreSlim> _reports = new();
-    private readonly CallerClients _clients = new(services.MaxReceiveBytes);
+    private readonly CallerClients _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);
     private readonly int[] _inFlight = new int[3];
 
     public async Task HandleAsync(HttpContext http, string path, AuthInfo? user)

@@ -49,7 +49,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
         _recorder.Ended(call, status, call.Span);
         if (_isLasting)
         {
-            _ = CountEndWhenSentAsync(call);
+            call.Account.Supervisor.Observe("call", CountEndWhenSentAsync(call));
         }
     }
 

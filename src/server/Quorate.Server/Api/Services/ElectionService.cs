@@ -13,7 +13,7 @@ namespace Quorate.Server.Api.Services;
 internal sealed class ElectionService(ServiceContext services) : Election.ElectionBase
 {
     private readonly LockQueue _queue = new(services);
-    private readonly WatchPermissions _permissions = new(services.Member.Auth);
+    private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
 
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
@@ -88,7 +88,6 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
                 {
                     return;
                 }
-
 
                 (owner, header) = await _queue.OwnerAsync(prefix, context).ConfigureAwait(false);
             }

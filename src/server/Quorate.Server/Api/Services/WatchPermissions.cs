@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 
@@ -17,14 +18,14 @@ internal sealed class WatchPermissions
     private readonly ConcurrentDictionary<WatchStream, Caller> _callers = new();
     private int _isReviewPending;
 
-    public WatchPermissions(AuthStore auth)
+    public WatchPermissions(AuthStore auth, Supervisor supervisor)
     {
         _auth = auth;
         auth.Changed += () =>
         {
             if (!_callers.IsEmpty && Interlocked.Exchange(ref _isReviewPending, 1) == 0)
             {
-                _ = Task.Run(ReviewAll);
+                supervisor.Run("watch-permissions", () => Task.Run(ReviewAll), CancellationToken.None);
             }
         };
     }

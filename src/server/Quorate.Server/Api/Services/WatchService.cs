@@ -20,7 +20,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     /// <summary>What handling a request costs, in the units of <see cref="Pace"/>.</summary>
     private const int RequestCost = 4;
 
-    private readonly WatchPermissions _permissions = new(services.Member.Auth);
+    private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>

@@ -14,6 +14,9 @@ internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
     private readonly List<Claim> _claims = [];
     private bool _isWaiting;
 
+    /// <summary>The claims of the current wait. They outlast a restart of the task.</summary>
+    private Claim[]? _releasing;
+
     public void Add(Claim[] claims)
     {
         lock (_lock)
@@ -27,29 +30,30 @@ internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
             _isWaiting = true;
         }
 
-        _ = ReleaseAllAsync();
+        member.Options.Supervisor.Run("tenant-limits", ReleaseAllAsync, CancellationToken.None);
     }
 
     private async Task ReleaseAllAsync()
     {
-        while (Take() is { Length: > 0 } claims)
+        while ((_releasing ??= Take()) is { } claims)
         {
             // A barrier covers only committed entries. So once the cluster works, its log gets time to commit the rest.
             await PassBarrierAsync().ConfigureAwait(false);
             await Task.Delay(member.Options.RequestTimeout, member.Options.Time).ConfigureAwait(false);
             await PassBarrierAsync().ConfigureAwait(false);
+            _releasing = null;
             release(claims);
         }
     }
 
-    private Claim[] Take()
+    private Claim[]? Take()
     {
         lock (_lock)
         {
             Claim[] claims = [.. _claims];
             _claims.Clear();
             _isWaiting = claims.Length > 0;
-            return claims;
+            return _isWaiting ? claims : null;
         }
     }
 

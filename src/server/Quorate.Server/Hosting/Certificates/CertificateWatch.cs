@@ -11,12 +11,17 @@ internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateU
     private volatile UsedCertificate[] _used = [];
     private string[] _problems = [];
 
-    public async Task RunAsync()
+    public void Start()
     {
         AddGauge("quorate_certificate_expiry_timestamp_seconds", "When a certificate or a CA in use expires.",
             each => each.Expiry.End);
         AddGauge("quorate_certificate_warning_timestamp_seconds", "When the member begins to warn of that expiry.",
             each => each.Expiry.Warning);
+        member.Options.Supervisor.Run("certificates", RunAsync, member.Ending);
+    }
+
+    private async Task RunAsync()
+    {
         while (uses.Count > 0 && !member.Ending.IsCancellationRequested)
         {
             Check(DateTimeOffset.UtcNow);

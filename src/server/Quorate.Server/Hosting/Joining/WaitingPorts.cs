@@ -17,7 +17,7 @@ namespace Quorate.Server.Hosting.Joining;
 /// Answers on the ports for clients and metrics until a member that has --join and no data can serve them: it is alive, it is not
 /// ready, and it can be asked to found a cluster. It speaks no HTTP/2, so gRPC clients choose another member.
 /// </summary>
-internal sealed class WaitingPorts(BoundSockets sockets, TlsFiles tls, EtcdLog log) : IAsyncDisposable
+internal sealed class WaitingPorts(HttpListeners listeners, TlsFiles tls, EtcdLog log) : IAsyncDisposable
 {
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(200);
 
@@ -27,7 +27,6 @@ internal sealed class WaitingPorts(BoundSockets sockets, TlsFiles tls, EtcdLog l
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
         var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
-        var listeners = new HttpListeners(sockets);
         _clients = await listeners.StartAsync(clientUrls, ListenerKind.Interim, gate, application => application.Run(context =>
             context.Request.Path == WaitingMember.Path ? AnswerFoundingAsync(context, joiner) : AnswerProbeAsync(context)))
             .ConfigureAwait(false);

@@ -1,0 +1,134 @@
+using System.Runtime.ExceptionServices;
+using Quorate.Server.Logging;
+
+namespace Quorate.Diagnostics.Supervision;
+
+/// <summary>
+/// Ends a process that cannot continue, with a log line and exit code 1, even if it has no memory or a thread hangs. Only our own
+/// executables have a guard: an embedded member leaves its process to the host.
+/// </summary>
+internal sealed class ProcessGuard
+{
+    private const string MemoryRemedy = "raise the memory limit, or reduce the number of keys, connections and large requests";
+
+    /// <summary>Deadlines are counted in ticks, so that a suspended process does not miss them.</summary>
+    private const int TickMilliseconds = 500;
+
+    /// <summary>The time for writing the last line through the log.</summary>
+    private const int LogTicks = 5;
+
+    /// <summary>The time for an orderly stop, which may ask peers and wait for clients.</summary>
+    private const int StopTicks = 60;
+
+    /// <summary>A refused request frees its memory at once. A heap that is full for this long serves nobody.</summary>
+    private const int FullHeapTicks = 4;
+
+    /// <summary>In bytes. It exceeds the 8 KiB that the runtime hands to a thread in advance.</summary>
+    private const int ProbeSize = 16 * 1024;
+
+    private readonly EtcdLog _log;
+    private readonly PoolLimit _pool = new();
+    private volatile string? _task;
+    private volatile bool _isOutOfMemory;
+    private int _ticks;
+    private int _stopDeadline = int.MaxValue;
+    private int _exitDeadline = int.MaxValue;
+    private int _fullTicks;
+    private int _collections;
+
+    private ProcessGuard(EtcdLog log) => _log = log;
+
+    /// <summary>Whether the process is one of our executables.</summary>
+    public static bool OwnsProcess { get; set; }
+
+    /// <summary>Null unless a long-running command of our executables has started it.</summary>
+    public static ProcessGuard? Current { get; private set; }
+
+    public static void Start(EtcdLog log)
+    {
+        if (!OwnsProcess || Current is not null)
+        {
+            return;
+        }
+
+        LastLine.Prepare();
+        ProcessGuard guard = Current = new ProcessGuard(log);
+        ExceptionHandling.SetUnhandledExceptionHandler(error =>
+        {
+            guard.Exit(Thread.CurrentThread.Name ?? "thread", error);
+            return true;
+        });
+        new Thread(guard.Watch) { Name = "guard", IsBackground = true }.UnsafeStart();
+        guard._pool.StartWorkers();
+    }
+
+    /// <summary>Ends the process unless the orderly stop after a failure does that in time.</summary>
+    public void ExpectExit(string task)
+    {
+        _task = task;
+        Volatile.Write(ref _stopDeadline, Volatile.Read(ref _ticks) + StopTicks);
+    }
+
+    /// <summary>Records that the failed member has stopped, and that the process starts another.</summary>
+    public void Resume() => Volatile.Write(ref _stopDeadline, int.MaxValue);
+
+    /// <summary>Logs the error and ends the process. It never returns.</summary>
+    public void Exit(string task, Exception error)
+    {
+        if (Interlocked.CompareExchange(ref _exitDeadline, Volatile.Read(ref _ticks) + LogTicks, int.MaxValue) != int.MaxValue)
+        {
+            Thread.Sleep(Timeout.Infinite);
+        }
+
+        (_task, _isOutOfMemory) = (task, error is OutOfMemoryException);
+        try
+        {
+            (string, object?)[] cause = _isOutOfMemory ? [("error", LastLine.OutOfMemory), ("remedy", MemoryRemedy)]
+                : [("error", error.Message)];
+            _log.Fatal(LastLine.Message, [("task", task), .. cause, ("stacktrace", error.ToString())]);
+            if (_log.TryDrain())
+            {
+                LastLine.Exit();
+            }
+        }
+        catch (Exception)
+        {
+            // The next line needs neither memory nor the log.
+        }
+
+        LastLine.WriteAndExit(task, _isOutOfMemory);
+    }
+
+    private void Watch()
+    {
+        while (Interlocked.Increment(ref _ticks) <= Math.Min(Volatile.Read(ref _stopDeadline), Volatile.Read(ref _exitDeadline)))
+        {
+            _fullTicks = IsHeapFull() ? _fullTicks + 1 : 0;
+            if (_fullTicks >= FullHeapTicks)
+            {
+                LastLine.WriteAndExit("heap", isOutOfMemory: true);
+            }
+
+            _pool.Adjust();
+            Thread.Sleep(TickMilliseconds);
+        }
+
+        LastLine.WriteAndExit(_task ?? "", _isOutOfMemory);
+    }
+
+    private bool IsHeapFull()
+    {
+        // No allocation fails without a full collection, so an idle process makes no garbage here.
+        int before = _collections;
+        _collections = GC.CollectionCount(GC.MaxGeneration);
+        try
+        {
+            GC.KeepAlive(_collections == before ? null : new byte[ProbeSize]);
+            return false;
+        }
+        catch (OutOfMemoryException)
+        {
+            return true;
+        }
+    }
+}

@@ -1,0 +1,98 @@
+using System.Runtime.CompilerServices;
+using Quorate.Diagnostics.Supervision;
+using Quorate.Mvcc.Watching;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+using Quorate.Simulation.Disks;
+using static Quorate.Mvcc.Tests.TestStore;
+
+namespace Quorate.Mvcc.Tests;
+
+public sealed class LargeDeletionTests : IDisposable
+{
+    private const int Keys = 5000;
+
+    private readonly TestStore _store = new(new SimulatedDisk(1).Mount(), "/db");
+
+    public void Dispose() => _store.Dispose();
+
+    [Theory]
+    [InlineData(false, "0", ":", 0, Keys)]
+    [InlineData(false, "0700", "4100", 700, 3400)]
+    [InlineData(true, "0", ":", 0, Keys)]
+    [InlineData(true, "0700", "4100", 700, 3400)]
+    public void A_watcher_gets_each_key_of_large_deletions_with_its_revision(bool isLate, string key, string end, int first,
+        int count)
+    {
+        long next = Fill() + 1;
+        using WatchStream stream = _store.Watches.Open();
+        var request = new WatchCreateRequest { Key = Bytes(key), RangeEnd = Bytes(end), StartRevision = next };
+        _ = isLate ? null : stream.Create(request);
+        Delete("0", "2500");
+        Delete("2500", ":");
+        _store.Put("3000", "again");
+        _store.Watches.Dispatch();
+        _ = isLate ? stream.Create(request) : null;
+
+        Assert.Equal(
+            Enumerable.Range(first, count)
+                .Select(number => (Event.Types.EventType.Delete, $"{number:D4}", next + (number / 2500)))
+                .Append((Event.Types.EventType.Put, "3000", next + 2)),
+            Read(stream).SelectMany(output => output.Events).Select(each => each.ToMessage())
+                .Select(each => (each.Type, each.Kv.Key.ToStringUtf8(), each.Kv.ModRevision)));
+    }
+
+    [Fact]
+    public void A_response_keeps_no_objects_for_most_keys_of_a_large_deletion()
+    {
+        Fill();
+        using WatchStream stream = _store.Watches.Open();
+        stream.Create(new WatchCreateRequest { Key = Bytes("0"), RangeEnd = Bytes(":") });
+        Delete("0", ":");
+        _store.Watches.Dispatch();
+        WatchOutput response = Read(stream).Last();
+        WeakReference[] sent = Send(response);
+        GC.Collect();
+        Assert.InRange(sent.Count(each => each.IsAlive), 0, 1100);
+        Assert.Equal(Keys, response.Events.Count);
+    }
+
+    [Fact]
+    public void Nothing_overtakes_a_revision_that_could_not_be_distributed()
+    {
+        var supervisor = new Supervisor(log: null, TimeProvider.System);
+        string? failed = null;
+        supervisor.EndWith((task, _) => failed = task);
+        var hub = new WatchHub(_store.Keyspace) { Supervisor = supervisor };
+        using WatchStream stream = hub.Open();
+        stream.Create(new WatchCreateRequest { Key = Bytes("k") });
+        hub.Append(2, [null!]);
+        Assert.Throws<NullReferenceException>(hub.Dispatch);
+
+        hub.Append(3, [new Change("k"u8.ToArray(), null, 0)]);
+        hub.Dispatch();
+        stream.RequestProgress();
+        Assert.True(Assert.Single(Read(stream)).Created);
+        Assert.Equal("watches", failed);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static WeakReference[] Send(WatchOutput response) =>
+        [.. response.Events.Select(each => new WeakReference(each.Pair))];
+
+    private static List<WatchOutput> Read(WatchStream stream)
+    {
+        List<WatchOutput> outputs = [];
+        while (stream.TryRead() is { } output)
+        {
+            outputs.Add(output);
+        }
+
+        return outputs;
+    }
+
+    private long Fill() => Enumerable.Range(0, Keys).Max(number => _store.Put($"{number:D4}", "").Header.Revision);
+
+    private void Delete(string key, string end) =>
+        _store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = Bytes(key), RangeEnd = Bytes(end) });
+}
