@@ -42,6 +42,7 @@
         - href: operations/runbooks/overload.md
         - href: operations/runbooks/failing-backup.md
         - href: operations/runbooks/lost-audit-records.md
+        - href: operations/runbooks/failing-task.md
         - href: operations/runbooks/expiring-certificate.md
         - href: operations/runbooks/lost-root-password.md
         - href: operations/runbooks/diverged-member.md

@@ -70,6 +70,19 @@ tests:
         exp_samples: [{labels: '{alertname="EtcdAuditRecordsLost", severity="warning"}', value: 1}]
       - {expr: *firing, eval_time: 75m, exp_samples: []}
 
+  - name: a task fails for the first time, and again much later
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x100}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x100}
+      - {series: 'quorate_task_failures_total{job="etcd", instance="m1", task="compaction"}', values: _x10 1x79 2x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: &task [{labels: '{alertname="EtcdBackgroundTaskFails", severity="warning"}', value: 1}]
+      - {expr: *firing, eval_time: 80m, exp_samples: []}
+      - {expr: *firing, eval_time: 91m, exp_samples: *task}
+
   - name: the targets disappear from service discovery
     interval: 1m
     input_series:

@@ -201,6 +201,17 @@ groups:
           summary: 'etcd member {{ $labels.instance }} has lost audit records in the last hour'
           description: 'Calls are still served, but not recorded. Look at the disk or the reader of --audit-log.'
 
+      # A task has no series before its first failure, which increase() would miss.
+      - alert: EtcdBackgroundTaskFails
+        expr: >-
+          increase(quorate_task_failures_total{job="etcd"}[1h]) > 0
+          or (quorate_task_failures_total{job="etcd"} > 0 unless last_over_time(quorate_task_failures_total{job="etcd"}[1h] offset 1h))
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/operations/runbooks/failing-task.md
+          summary: 'The task {{ $labels.task }} of etcd member {{ $labels.instance }} has failed in the last hour'
+          description: 'The member keeps running. Its log has the error under "background task failed".'
+
       - alert: EtcdMemoryShort
         expr: >-
           rate(quorate_memory_budget_waits_total{job="etcd"}[2m]) > 0
