@@ -15,7 +15,7 @@ public static class SystemLibraries
     /// <returns>False if the library is missing, so that the program cannot run.</returns>
     public static bool AreFound()
     {
-        string? chosen = Environment.GetEnvironmentVariable("CLR_OPENSSL_VERSION_OVERRIDE");
+        string? chosen = Environment.GetEnvironmentVariable("DOTNET_OPENSSL_VERSION_OVERRIDE");
         if (!OperatingSystem.IsLinux() || !string.IsNullOrEmpty(chosen)
             || s_openSsl.Any(name => NativeLibrary.TryLoad(name, out _)))
         {

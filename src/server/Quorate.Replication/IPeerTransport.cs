@@ -56,6 +56,9 @@ public interface IPeerTransport
     /// <summary>Why the last request to one of these URLs has failed; null if none has, or if that is unknown.</summary>
     internal string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
 
+    /// <summary>Whether the failure of <see cref="LastFailureOf"/> is that one side has refused the other in TLS.</summary>
+    internal bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+
     /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>
     internal Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         Task.FromResult<string?>(null);

@@ -26,7 +26,12 @@ internal static class ConsoleErrors
             _ => new EtcdException(StatusCode.InvalidArgument, error.Message),
         };
         string message = known.Advice is null ? known.Message : $"{known.Message} ({known.Advice})";
-        var json = new JsonObject { ["error"] = new JsonObject { ["code"] = (int)known.Code, ["message"] = message } };
-        return Encoding.UTF8.GetBytes(json.ToJsonString() + "\n");
+        var fields = new JsonObject { ["code"] = (int)known.Code, ["message"] = message };
+        if (error is UnsentException)
+        {
+            fields["unsent"] = true;
+        }
+
+        return Encoding.UTF8.GetBytes(new JsonObject { ["error"] = fields }.ToJsonString() + "\n");
     }
 }

@@ -73,9 +73,8 @@ internal sealed class RelayRoute(ConsoleCall call, JsonMethod method, byte[] req
             }
         }
 
-        // The pages take "cannot be reached from here" to mean that nothing was sent, and then try the member themselves.
         string remedy = call.Caller.Flags is null ? "Open its own console, or use etcdctl console" : "Add it to --endpoints";
-        throw new EtcdException(StatusCode.Unavailable,
+        throw new UnsentException(
             $"{target.Name} cannot be reached from here: {string.Join("; ", _reasons.Distinct())}. {remedy}");
     }
 

@@ -9,7 +9,7 @@ public sealed class LostResponseTests
     [InlineData("Received message exceeds the maximum configured message size.", true)]
     [InlineData("etcdserver: the request was applied, but its response cannot be sent: its revision has been compacted", true)]
     [InlineData("etcdserver: the member's response of 9 bytes is too large for the proxy's memory", true)]
-    [InlineData("Sending message exceeds the maximum configured message size.", false)]
+    [InlineData("trying to send message larger than max (9 vs. 8)", false)]
     [InlineData("grpc: received message larger than max (3000000 vs. 2097152)", false)]
     [InlineData("etcdserver: mvcc: database space exceeded", false)]
     [InlineData("etcdserver: the memory for requests and responses is used up; send fewer or smaller calls", false)]

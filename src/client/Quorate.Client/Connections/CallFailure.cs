@@ -40,9 +40,9 @@ internal static class CallFailure
     /// <summary>The member is stopping, or the connection has too many streams.</summary>
     public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
-    /// <summary>A server or a proxy has reset the stream. Only the message tells that from an error of the connection.</summary>
-    public static bool WasReset(RpcException error) => Causes(error.Status.DebugException)
-        .Any(cause => cause is HttpProtocolException && cause.Message.Contains("stream", StringComparison.Ordinal));
+    /// <summary>The stream was reset, or its connection ended with an error code. .NET has one exception for both.</summary>
+    public static bool IsHttp2Error(RpcException error) =>
+        Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException);
 
     /// <summary>
     /// The call went to a learner or a diverged member, which refused it before it did anything. Another member can serve it.
@@ -136,22 +136,9 @@ internal static class CallFailure
         }
 
         // The messages of these two already name the cause.
-        bool isUnexplained = cause is not (TlsAlertException or AuthenticationException) && Causes(first).Any(EndedAtOnce);
-        return isUnexplained
-            ? "the member ended the connection without a response (does it expect https://, or another client certificate?)"
-            : cause.Message;
+        return cause is TlsAlertException or AuthenticationException ? cause.Message
+            : Causes(first).Select(ForeignProse.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
-
-    /// <summary>
-    /// Recognizes the errors of a connection that ended before the first HTTP/2 frame arrived. This happens if the member expects
-    /// TLS, or if it refuses the client's certificate.
-    /// </summary>
-    private static bool EndedAtOnce(Exception cause) => cause switch
-    {
-        ObjectDisposedException disposed => disposed.ObjectName.Contains("Ssl", StringComparison.Ordinal),
-        HttpRequestException or IOException => cause.Message.Contains("HTTP/2 handshake", StringComparison.Ordinal),
-        _ => false,
-    };
 
     private static bool HasHttp2Error(RpcException error, long code) =>
         Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException http && http.ErrorCode == code);
@@ -171,12 +158,12 @@ internal static class CallFailure
     /// </summary>
     private static bool IsAboutRequest(string error) => error.StartsWith("etcdserver: ", StringComparison.Ordinal)
         ? !error.Contains(" response ", StringComparison.Ordinal)
-        : EtcdErrors.KindOf(error) == EtcdErrorKind.MessageIsTooLarge || error.StartsWith("Sending ", StringComparison.Ordinal);
+        : EtcdErrors.KindOf(error) == EtcdErrorKind.MessageIsTooLarge;
 
     private static bool FoundNoConnection(Exception? cause) => cause switch
     {
-        // The new connection had ended before the request was put on it. If it ends later, there is an inner exception.
-        HttpRequestException { InnerException: null } http when EndedAtOnce(http) => true,
+        // The new connection had ended before the request was put on it. Later failures have a cause or an error code.
+        HttpRequestException { InnerException: null, HttpRequestError: HttpRequestError.Unknown } => true,
         HttpRequestException http => http.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,
         NoConnectionException or SocketException or TimeoutException => true,
@@ -186,7 +173,7 @@ internal static class CallFailure
         _ => false,
     };
 
-    private static IEnumerable<Exception> Causes(Exception? error)
+    public static IEnumerable<Exception> Causes(Exception? error)
     {
         for (Exception? cause = error; cause is not null; cause = cause.InnerException)
         {

@@ -44,13 +44,12 @@ internal sealed class EndpointSecurity(SslClientAuthenticationOptions? given)
         catch (Exception error)
         {
             await stream.DisposeAsync().ConfigureAwait(false);
-            string? alert = TlsAlert.Of(error);
-            string reason = certificateError ?? alert
+            string reason = certificateError ?? TlsAlert.Of(error)
                 ?? $"the TLS handshake failed: {error.GetBaseException().Message} (does the member expect http://?)";
             throw error switch
             {
                 AuthenticationException => new AuthenticationException(reason),
-                IOException when alert is not null => new TlsAlertException(reason),
+                IOException when TlsAlert.CodeOf(error) is { } alert => new TlsAlertException(alert),
                 IOException => new IOException(reason),
                 _ => error,
             };

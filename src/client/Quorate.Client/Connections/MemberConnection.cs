@@ -30,6 +30,7 @@ internal sealed class MemberConnection
     private int _holders = 1;
     private int _isRetired;
     private int _sockets;
+    private int _dials;
     private long _heardAt;
     private volatile bool _isSilent;
     private bool _hasResponded;
@@ -43,6 +44,7 @@ internal sealed class MemberConnection
         _security = new EndpointSecurity(options.Tls);
         GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
         _calls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
+        _calls = options.MaxSendBytes is { } limit ? _calls.Intercept(new SendLimitInterceptor(limit)) : _calls;
         _calls = _calls.Intercept([.. options.Interceptors]);
         _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
         _disposal = disposed.Register(() =>
@@ -105,10 +107,12 @@ internal sealed class MemberConnection
     /// Calls gRPC's health service, which needs no token. An accepted connection proves nothing: the operating system accepts it
     /// for a hung process, and a load balancer for a dead one. Any response does, also one that the service is unknown.
     /// </summary>
+    /// <param name="previous">The HTTP/2 error for which the check is repeated.</param>
     /// <returns>Why the member does not serve; null if it does.</returns>
     /// <exception cref="NoConnectionException">There was no response.</exception>
-    public async Task<string?> CheckHealthAsync(TimeSpan limit)
+    public async Task<string?> CheckHealthAsync(TimeSpan limit, RpcException? previous = null)
     {
+        int dialsBefore = Volatile.Read(ref _dials);
         long heardBefore = HeardAt;
         using var timeout = new CancellationTokenSource(limit, _options.NetworkTime);
         string? trouble;
@@ -124,10 +128,16 @@ internal sealed class MemberConnection
             _isSilent = !_hasResponded || HeardAt == heardBefore;
             return _isSilent ? throw Silence() : null;
         }
-        catch (RpcException error) when (CallFailure.FoundNoConnection(error)
-            || (CallFailure.LostConnection(error) && !CallFailure.WasReset(error)))
+        catch (RpcException error) when (previous is null && CallFailure.LostConnection(error) && CallFailure.IsHttp2Error(error))
         {
-            throw new NoConnectionException(error.Status.Detail, error.Status.DebugException) { Refusal = _security.Refusal };
+            // A proxy may have reset only the stream, which is a response. If so, another call needs no new socket.
+            return await CheckHealthAsync(limit, error).ConfigureAwait(false);
+        }
+        catch (RpcException error) when (CallFailure.FoundNoConnection(error) || (CallFailure.LostConnection(error)
+            && !(CallFailure.IsHttp2Error(error) && Volatile.Read(ref _dials) == dialsBefore)))
+        {
+            Status status = (previous ?? error).Status;
+            throw new NoConnectionException(status.Detail, status.DebugException) { Refusal = _security.Refusal };
         }
         catch (RpcException error)
         {
@@ -170,6 +180,7 @@ internal sealed class MemberConnection
 
     private async ValueTask<Stream> DialAsync(CancellationToken cancellation)
     {
+        Interlocked.Increment(ref _dials);
         if (IsRetired)
         {
             throw new IOException("the connection was closed");

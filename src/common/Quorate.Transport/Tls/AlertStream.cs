@@ -8,8 +8,6 @@ namespace Quorate.Transport.Tls;
 /// </summary>
 internal sealed class AlertStream(Stream connection, Action<string> refused) : SslStream(new RefusalNoteStream(connection))
 {
-    private const string BadCertificate = "remote error: tls: bad certificate";
-
     private static readonly TimeSpan s_noteTimeout = TimeSpan.FromSeconds(1);
 
     private volatile bool _hasAnswered;
@@ -27,7 +25,7 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         await InnerStream.CopyToAsync(Null, 256, timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (InnerStream is RefusalNoteStream { IsRefused: true })
         {
-            refused(BadCertificate);
+            refused(TlsAlert.Describe(TlsAlert.BadCertificate));
         }
 
         await DisposeAsync().ConfigureAwait(false);
@@ -43,7 +41,7 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         }
         catch (IOException error) when (AlertOf(error) is { } alert)
         {
-            refused(alert);
+            refused(TlsAlert.Describe(alert));
             throw new TlsAlertException(alert);
         }
     }
@@ -81,6 +79,6 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         }
     }
 
-    private string? AlertOf(IOException error) => TlsAlert.Of(error)
-        ?? (InnerStream is RefusalNoteStream { IsRefused: true } ? BadCertificate : null);
+    private int? AlertOf(IOException error) => TlsAlert.CodeOf(error)
+        ?? (InnerStream is RefusalNoteStream { IsRefused: true } ? TlsAlert.BadCertificate : null);
 }

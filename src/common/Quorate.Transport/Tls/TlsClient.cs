@@ -74,9 +74,9 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
             await stream.DisposeAsync().ConfigureAwait(false);
 
             // In TLS 1.2, members refuse a certificate during the handshake.
-            if (TlsAlert.Of(error) is { } alert && alert.Contains("certificate", StringComparison.Ordinal))
+            if (TlsAlert.CodeOf(error) is { } alert && TlsAlert.IsAboutCertificate(alert))
             {
-                Refused?.Invoke(host, alert);
+                Refused?.Invoke(host, TlsAlert.Describe(alert));
             }
 
             throw;

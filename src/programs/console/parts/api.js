@@ -17,10 +17,12 @@ export class ApiError extends Error {
   /**
    * @param {string} message
    * @param {number} code gRPC's status code.
+   * @param {boolean} [isUnsent] The host has not relayed the request to its member.
    */
-  constructor(message, code) {
+  constructor(message, code, isUnsent = false) {
     super(message);
     this.code = code;
+    this.isUnsent = isUnsent;
   }
 
   /** The member wants a login, or another one. */
@@ -171,7 +173,7 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
     for (const line of lines.filter(Boolean)) {
       const { result, error, progress } = JSON.parse(line);
       if (error) {
-        throw noticed(new ApiError(error.message, error.code), token);
+        throw noticed(new ApiError(error.message, error.code, error.unsent), token);
       }
 
       if (result) {

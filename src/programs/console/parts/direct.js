@@ -50,7 +50,7 @@ export async function callMember(member, path, request = {}) {
     return await backend('relay', { member, path, request });
   } catch (error) {
     // After any other error, the member may have received the request.
-    if (session.hasRoutes && !String(error).includes('cannot be reached from here')) {
+    if (session.hasRoutes && !(error instanceof ApiError && error.isUnsent)) {
       throw error;
     }
 

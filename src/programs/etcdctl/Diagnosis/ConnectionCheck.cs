@@ -15,7 +15,7 @@ namespace Quorate.Etcdctl.Diagnosis;
 /// </summary>
 internal static class ConnectionCheck
 {
-    private const byte TlsAlert = 0x15;
+    private const byte AlertRecord = 0x15;
     private const byte SettingsFrame = 4;
 
     private const string NoGrpc = "the server does not speak gRPC: use the client port (usually 2379), not the peer port, "
@@ -93,7 +93,7 @@ internal static class ConnectionCheck
         {
             await stream.WriteAsync(s_greeting, limit).ConfigureAwait(false);
             await stream.ReadExactlyAsync(answer, limit).ConfigureAwait(false);
-            return answer[0] == TlsAlert ? null : answer;
+            return answer[0] == AlertRecord ? null : answer;
         }
         catch (IOException)
         {
@@ -132,8 +132,8 @@ internal static class ConnectionCheck
         }
         catch (Exception error) when (error is AuthenticationException or IOException)
         {
-            text = error.GetBaseException().Message;
-            refused ??= text.Contains("no application protocol", StringComparison.Ordinal) ? NoGrpc : null;
+            text = TlsAlert.Of(error) ?? error.GetBaseException().Message;
+            refused ??= TlsAlert.CodeOf(error) == TlsAlert.NoApplicationProtocol ? NoGrpc : null;
         }
 
         if (options.ClientCertificateContext?.TargetCertificate is { } own && own.NotAfter < DateTime.Now)

@@ -77,10 +77,10 @@ internal static class S3Clients
         {
             return new CredentialProfileStoreChain().TryGetProfile(name, out CredentialProfile profile) ? profile : null;
         }
-        catch (AmazonClientException error) when (error.Message.Contains("region", StringComparison.Ordinal))
+        catch (AmazonClientException error)
         {
-            throw BackupException.InvalidArgument($"the AWS SDK cannot read the profile {name}: {error.Message} "
-                + "Move the region from the profile to --s3-region or AWS_REGION");
+            throw BackupException.InvalidArgument(
+                $"the AWS SDK cannot read the profile {name}: {ForeignProse.OfAwsProfile(error) ?? error.Message}");
         }
     }
 

@@ -11,6 +11,9 @@ namespace Quorate.Http.Tls;
 /// </summary>
 internal static class CertificateRevocationFile
 {
+    /// <summary>How etcd's error for a revoked certificate ends.</summary>
+    public const string Revoked = " revoked";
+
     /// <summary>
     /// Returns the reason why one of the certificates is refused; null if none is revoked. If the list is unreadable, all
     /// certificates are refused.
@@ -22,7 +25,7 @@ internal static class CertificateRevocationFile
             HashSet<string> revoked = Serials(PemFile.Read(path));
             X509Certificate2? found =
                 certificates.FirstOrDefault(certificate => revoked.Contains(Normal(certificate.SerialNumberBytes.Span)));
-            return found is null ? null : $"transport: certificate serial {found.SerialNumber.ToLowerInvariant()} revoked";
+            return found is null ? null : $"transport: certificate serial {found.SerialNumber.ToLowerInvariant()}{Revoked}";
         }
         catch (AsnContentException)
         {

@@ -95,7 +95,7 @@ internal static unsafe class HandshakeAlerts
         {
             _ when Is(PathBuilder.UnknownAuthority) => UnknownCa,
             _ when Is(ParsedCertificate.Expired) => CertificateExpired,
-            _ when refusal.EndsWith(" revoked", StringComparison.Ordinal) => CertificateRevoked,
+            _ when refusal.EndsWith(CertificateRevocationFile.Revoked, StringComparison.Ordinal) => CertificateRevoked,
             _ => BadCertificate,
         };
     }

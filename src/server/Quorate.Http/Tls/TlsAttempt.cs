@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
@@ -69,37 +70,14 @@ internal sealed class TlsAttempt
     public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
 
     private static bool IsEof(Exception failure) =>
-        failure is IOException || failure.GetBaseException().Message.Contains("unexpected EOF", StringComparison.Ordinal);
+        failure is IOException || OpenSslReason.Of(failure) == OpenSslReason.UnexpectedEof;
 
-    /// <summary>Translates a failed handshake. .NET and OpenSSL report the cause only in the text of the exception.</summary>
-    private static string Describe(Exception failure)
+    private static string Describe(Exception failure) => OpenSslReason.Of(failure) switch
     {
-        if (IsEof(failure))
-        {
-            return "EOF";
-        }
-
-        string message = failure.GetBaseException().Message;
-        if (message.Contains("frame size", StringComparison.Ordinal))
-        {
-            return "tls: first record does not look like a TLS handshake";
-        }
-
-        if (message.Contains("unsupported protocol", StringComparison.Ordinal))
-        {
-            return "tls: client offered only unsupported versions";
-        }
-
-        if (message.Contains("did not return a certificate", StringComparison.Ordinal))
-        {
-            return NoCertificate;
-        }
-
-        if (message.Contains("no shared cipher", StringComparison.Ordinal))
-        {
-            return "tls: no cipher suite supported by both client and server";
-        }
-
-        return TlsAlert.Of(failure) ?? message;
-    }
+        _ when IsEof(failure) => "EOF",
+        OpenSslReason.UnsupportedProtocol => "tls: client offered only unsupported versions",
+        OpenSslReason.NoPeerCertificate => NoCertificate,
+        OpenSslReason.NoSharedCipher => "tls: no cipher suite supported by both client and server",
+        _ => TlsAlert.Of(failure) ?? ForeignProse.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
+    };
 }

@@ -70,7 +70,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         }
 
         // A TLS 1.3 client is already sending its request. If that met a closed socket, it would report a reset, not the alert.
-        if (attempt is { Failure: not null } and ({ IsChecked: true } or { Reason: TlsAttempt.NoCertificate }))
+        if (attempt.Failure is { } failure && (attempt.IsChecked || OpenSslReason.Of(failure) == OpenSslReason.NoPeerCertificate))
         {
             using var limit = new CancellationTokenSource(s_lingerTime);
             await transport.Input.CopyToAsync(Stream.Null, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -205,7 +205,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
         bool isExpected = attempt.WasAbandoned
-            || (RefusesHttp2 && attempt.Reason.Contains("no application protocol", StringComparison.Ordinal));
+            || (RefusesHttp2 && OpenSslReason.Of(attempt.Failure) == OpenSslReason.NoApplicationProtocol);
         log.Write(isExpected ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

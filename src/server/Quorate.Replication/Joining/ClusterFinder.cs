@@ -131,9 +131,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             }
         }
 
-        if (faults.Count(fault => fault.Contains(" tls: ", StringComparison.Ordinal)) >= Majority.Of(voters.Length))
+        if (voters.Where((voter, index) => answers[index] is null && transport.WasTlsRefused(voter.PeerUrls)).Count()
+            >= Majority.Of(voters.Length))
         {
-            throw new WaitException("waiting for an operator, because TLS with the peer URLs of the voters fails",
+            throw WaitException.ForOperator("TLS with the peer URLs of the voters fails",
                 string.Join("; ", faults), "give this member the cluster's CA in --peer-trusted-ca-file, and a certificate of "
                 + "that CA for its own host in --peer-cert-file, valid for servers and clients");
         }

@@ -158,19 +158,20 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     /// <summary>Only an operator may replace a member of which just the name or just the URL is that of this one.</summary>
     private void CheckName(MemberListing listing, ClusterMember? own)
     {
-        const string Waits = "waiting for an operator, because the cluster has another member with this name or peer URL";
+        const string Clash = "the cluster has another member with this name or peer URL";
         string urls = string.Join(',', options.PeerUrls);
         if (own is null)
         {
             if (!_mayShareName && listing.Members.FirstOrDefault(member => member.Name == options.Name) is { } namesake)
             {
-                throw new WaitException(Waits, $"{namesake.Label} has the name of this member, which is at {urls}",
+                throw WaitException.ForOperator(Clash, $"{namesake.Label} has the name of this member, which is at {urls}",
                     $"change --name; or to replace that member, run `etcdctl member replace {options.Name} --peer-urls={urls}`");
             }
         }
         else if ((own.IsStarted && own.Name != options.Name) || !own.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
         {
-            throw new WaitException(Waits, $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",
+            throw WaitException.ForOperator(Clash,
+                $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",
                 $"if it is gone, run `etcdctl member remove {own.HexId}`; otherwise change --initial-advertise-peer-urls");
         }
     }

@@ -146,7 +146,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState(IsStarting, takesRequests: false);
             await loop.RunAsync(async () => await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false) ? true
-                : throw new WaitException($"waiting for an operator, because {appeared.Message}",
+                : throw WaitException.ForOperator(appeared.Message,
                     $"the files in {_options.DataDirectory} or {_options.LogDirectory} are unreadable, new or incomplete",
                     "restart this member when its disks are mounted, any copy or restore has finished, and it owns the files"),
                 cancellation).ConfigureAwait(false);

@@ -21,7 +21,7 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
     public static WaitException? FindWrongFlag<T>(IEnumerable<Outcome<T>> failures)
         where T : class =>
         failures.FirstOrDefault(each => each.Error is JoinFlagException) is { Error: { } error } failure
-            ? new("waiting for an operator, because this member cannot use the endpoints of --join",
+            ? WaitException.ForOperator("this member cannot use the endpoints of --join",
                 $"{error.Message} (at {failure.Endpoint})", error.Advice)
             : null;
 
@@ -34,7 +34,7 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
         if (IsOnLoopback(options.PeerUrls) && endpoints.Any(network.IsOnOtherHost)
             && !(voters is [var voter, ..] && voter.Members.All(member => IsOnLoopback(member.PeerUrls))))
         {
-            return new("waiting for an operator, because the peer URL of this member is local to its host",
+            return WaitException.ForOperator("the peer URL of this member is local to its host",
                 $"{Loopback}, and {options.Name} announces {string.Join(',', options.PeerUrls)}",
                 "remove listen-peer-urls, initial-advertise-peer-urls, listen-client-urls and advertise-client-urls from its "
                 + "flags or configuration file, so that it chooses them itself");
@@ -44,7 +44,7 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
         if (options.ClientUrls is [DefaultClientUrl] && endpoints.Any(network.IsOnOtherHost) && voters is [var first, ..]
             && !first.Members.Any(member => member.ClientUrls.Contains(DefaultClientUrl)))
         {
-            return new("waiting for an operator, because the client URL of this member is local to its host",
+            return WaitException.ForOperator("the client URL of this member is local to its host",
                 $"{Loopback}, and {options.Name} announces {DefaultClientUrl}",
                 "remove listen-client-urls and advertise-client-urls from its flags or configuration file, or advertise "
                 + "http://127.0.0.1:2379 if it is only for local clients");
@@ -52,14 +52,14 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
 
         if (settings.GetCertificateError?.Invoke() is { } error)
         {
-            return new("waiting for an operator, because the peer certificate does not match the peer URL of this member", error,
+            return WaitException.ForOperator("the peer certificate does not match the peer URL of this member", error,
                 "add that host to --peer-cert-file, or restart with a host of the certificate in --initial-advertise-peer-urls");
         }
 
         string? flag = SharedSettings.Protections.Except(settings.WaivedProtections).FirstOrDefault(name =>
             options.SharedSettings[name] == "false" && voters.Any(each => each.Settings[name] == "true")
             && !voters.Any(each => each.Settings[name] == "false"));
-        return flag is null ? null : new("waiting for an operator, because this member would expose the data of its cluster",
+        return flag is null ? null : WaitException.ForOperator("this member would expose the data of its cluster",
             $"the other members require certificates (--{flag}), and {options.Name} does not",
             $"give it https URLs and the same TLS flags, or set --{flag}=false if that is intended");
     }

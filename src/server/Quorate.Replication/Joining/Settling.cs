@@ -142,7 +142,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         if (listed.IsLearner && !member.Cluster.IsAtLeast(7))
         {
             // Some patches of etcd up to 3.6 take a learner for a voter after an update (spec 04 §8.6).
-            throw new WaitException("waiting for an operator, because a learner cannot change its peer URL before etcd 3.7",
+            throw WaitException.ForOperator("a learner cannot change its peer URL before etcd 3.7",
                 $"the cluster knows it as {listed.Label}",
                 $"run `etcdctl member remove {listed.HexId}`, move {_options.DataDirectory} away, and start it again");
         }
@@ -152,7 +152,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             string urls = string.Join(',', _options.PeerUrls);
             string update = settings.GetCertificateError?.Invoke() is not null ? ""
                 : $". If the others can use that URL, run `etcdctl member update {listed.HexId} --peer-urls={urls}`";
-            throw new WaitException("waiting for an operator, because the new peer URL of this member may not work",
+            throw WaitException.ForOperator("the new peer URL of this member may not work",
                 $"the cluster knows it as {listed.Label}; {urls}: {fault}",
                 $"correct --initial-advertise-peer-urls or the peer certificate{update}");
         }

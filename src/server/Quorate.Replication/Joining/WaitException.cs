@@ -7,7 +7,7 @@ namespace Quorate.Replication.Joining;
 internal sealed class WaitException(string message, string cause, string? remedy = null) : Exception(message)
 {
     /// <summary>Whether waiting alone cannot help.</summary>
-    public bool NeedsOperator => Message.StartsWith("waiting for an operator", StringComparison.Ordinal);
+    public bool NeedsOperator { get; private init; }
 
     public string Cause => cause;
 
@@ -15,4 +15,8 @@ internal sealed class WaitException(string message, string cause, string? remedy
 
     /// <summary>The cause and the remedy, for a finding.</summary>
     public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";
+
+    /// <param name="reason">Why waiting alone cannot help, as the end of a constant line of the log.</param>
+    public static WaitException ForOperator(string reason, string cause, string? remedy) =>
+        new($"waiting for an operator, because {reason}", cause, remedy) { NeedsOperator = true };
 }

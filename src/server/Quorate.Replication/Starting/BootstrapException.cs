@@ -18,4 +18,7 @@ public class BootstrapException : Exception
 
     /// <summary>Whether the cause is that the member began without data, although a member with its id has run before.</summary>
     internal bool HasRunBefore { get; init; }
+
+    /// <summary>Whether the member has bootstrapped a second cluster with the id of its original one.</summary>
+    internal bool IsSecondCluster { get; init; }
 }

@@ -61,7 +61,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
             // With --join, a member that has applied nothing discards its log and takes a new id.
             RaftFatalException { LogLacksEntries: true } when isProven && !(options.UsesJoin && local.AppliedIndex == 0)
                 => Refusals.DescribeLostEntries(local.Id, options),
-            BootstrapException { Message: Refusals.SecondCluster } refusal => refusal.Advice,
+            BootstrapException { IsSecondCluster: true } refusal => refusal.Advice,
             _ => null,
         };
         if (advice is not null)

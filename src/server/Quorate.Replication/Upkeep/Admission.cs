@@ -188,7 +188,8 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
             && IsSoleFounder)
         {
             string advice = Refusals.DescribeSecondFounding(local.Id, local.Options, url);
-            local.Lifetime.Fail("identity", new BootstrapException(Refusals.SecondCluster) { Advice = advice });
+            local.Lifetime.Fail("identity",
+                new BootstrapException(Refusals.SecondCluster) { Advice = advice, IsSecondCluster = true });
         }
 
         // The caller tries again many times a second.

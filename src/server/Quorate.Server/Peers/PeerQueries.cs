@@ -26,9 +26,9 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
     /// <summary>The reason for each URL at which the last request has failed.</summary>
-    private readonly ConcurrentDictionary<string, string> _failures = new();
+    private readonly ConcurrentDictionary<string, Exception> _failures = new();
 
-    public string? LastFailureOf(IReadOnlyList<string> urls) =>
+    public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
         urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
 
     /// <param name="asker">The id of this member; null before it has one.</param>
@@ -163,7 +163,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             {
                 cancellation.ThrowIfCancellationRequested();
                 failure = error;
-                _failures[url] = PeerTransport.Describe(error);
+                _failures[url] = error;
             }
         }
 

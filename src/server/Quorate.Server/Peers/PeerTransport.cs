@@ -9,6 +9,7 @@ using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
+using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Peers;
 
@@ -139,7 +140,11 @@ public sealed partial class PeerTransport : IPeerTransport
 
     IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => Find(id)?.Urls;
 
-    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => _queries.LastFailureOf(peerUrls);
+    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) =>
+        _queries.LastFailureOf(peerUrls) is { } failure ? Describe(failure) : null;
+
+    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) =>
+        _queries.LastFailureOf(peerUrls) is { } failure && TlsAlert.IsRefusal(failure);
 
     Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _queries.ProbeAsync(peerUrls, cancellation);
@@ -225,7 +230,7 @@ public sealed partial class PeerTransport : IPeerTransport
             return "i/o timeout";
         }
 
-        string cause = error.GetBaseException().Message;
+        string cause = TlsAlert.Of(error) ?? error.GetBaseException().Message;
         return error.Message.Contains(cause, StringComparison.Ordinal) ? error.Message : cause;
     }
 

@@ -11,6 +11,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Json;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Api.Calls;
+using Quorate.Transport;
 
 namespace Quorate.Server.Api.Gateway;
 
@@ -161,9 +162,8 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// of any size, so they are cut.
     /// </summary>
     private static string TextOf(Exception error) =>
-        error is JsonException && error.Message.Contains("end of ", StringComparison.Ordinal)
-            ? "unexpected EOF"
-            : error.Message[..Math.Min(error.Message.Length, MaxErrorText)];
+        (error is JsonException json ? ForeignProse.OfJson(json) : null)
+        ?? error.Message[..Math.Min(error.Message.Length, MaxErrorText)];
 
     /// <summary>The requests of a stream, which are consecutive JSON values in the body.</summary>
     protected sealed class Requests(GatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCall call,

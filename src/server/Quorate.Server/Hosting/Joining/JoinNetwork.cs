@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Authentication;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -22,7 +21,6 @@ namespace Quorate.Server.Hosting.Joining;
 internal sealed class JoinNetwork : IJoinNetwork
 {
     private const int MaxDescriptionBytes = 64 * 1024;
-    private const string NoGrpc = "it serves no gRPC";
     private const string CheckTls = "check the scheme in --join, and --cluster-secret or --join-cacert and --join-cert";
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
@@ -72,48 +70,70 @@ internal sealed class JoinNetwork : IJoinNetwork
     public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation)
     {
         _tokens.TryRemove(endpoint, out _);
-        return InvokeAsync(endpoint, (calls, options) =>
-            new Protocol.Auth.AuthClient(calls).RoleListAsync(new AuthRoleListRequest(), options), s_changeTimeout, cancellation);
+        return ReadOrExplainAsync(endpoint, () => InvokeAsync(endpoint, (calls, options) =>
+            new Protocol.Auth.AuthClient(calls).RoleListAsync(new AuthRoleListRequest(), options), s_changeTimeout, cancellation),
+            s_timeout, cancellation);
     }
 
-    public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
+    public Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
+        CancellationToken cancellation) =>
+        ReadOrExplainAsync(endpoint, () => ReadListAsync(endpoint, isLinearizable, timeout, cancellation), timeout, cancellation);
+
+    /// <summary>
+    /// Makes a call that may be repeated. If the endpoint refuses gRPC, this asks it over HTTP/1.1 what it is, because the error
+    /// of the refusal depends on the system and its TLS library.
+    /// </summary>
+    private async Task<T> ReadOrExplainAsync<T>(JoinEndpoint endpoint, Func<Task<T>> read, TimeSpan timeout,
         CancellationToken cancellation)
     {
-        if (_waiting.TryRemove(endpoint, out _)
-            && await ExplainAsync(endpoint, timeout, cancellation).ConfigureAwait(false) is not JoinFlagException and var reason)
+        if (_waiting.TryRemove(endpoint, out _))
         {
-            throw reason;
+            _ = await RespondsToHttpAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
         }
 
         try
         {
-            return await ReadListAsync(endpoint, isLinearizable, timeout, cancellation).ConfigureAwait(false);
+            return await read().ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Message == NoGrpc)
+        catch (NotServedException error)
         {
-            throw await ExplainAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
+            if (!await RespondsToHttpAsync(endpoint, timeout, cancellation).ConfigureAwait(false))
+            {
+                throw new JoinFlagException(UsesTls(endpoint) ? error.Message : "it closes the connection, and may expect TLS",
+                    CheckTls);
+            }
+        }
+
+        try
+        {
+            // A member may have stopped waiting between the two requests.
+            return await read().ConfigureAwait(false);
+        }
+        catch (NotServedException)
+        {
+            throw new JoinFlagException("this is not the client port of a member",
+                "give --join the client URLs (port 2379 by default), not the peer URLs");
         }
     }
 
-    /// <summary>Finds out why an endpoint serves no gRPC.</summary>
-    private async Task<EtcdException> ExplainAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
+    /// <exception cref="EtcdException">The endpoint is unreachable, or a member that waits for its cluster.</exception>
+    private async Task<bool> RespondsToHttpAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
         try
         {
             if (await TryDescribeAsync(endpoint, timeout, cancellation).ConfigureAwait(false) is null)
             {
-                return new JoinFlagException("this is not the client port of a member",
-                    "give --join the client URLs (port 2379 by default), not the peer URLs");
+                return true;
             }
-
-            _waiting[endpoint] = true;
-            return new EtcdException(StatusCode.Unavailable, "it has no cluster yet");
         }
-        catch (EtcdException error)
+        catch (EtcdException error) when (error is NotServedException
+            || (UsesTls(endpoint) && error.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionReset }))
         {
-            return error.Message == NoGrpc ? new JoinFlagException("it closes the connection, and may expect TLS", CheckTls)
-                : error;
+            return false;
         }
+
+        _waiting[endpoint] = true;
+        throw new EtcdException(StatusCode.Unavailable, "it has no cluster yet");
     }
 
     private async Task<MemberListing> ReadListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
@@ -193,20 +213,19 @@ internal sealed class JoinNetwork : IJoinNetwork
                     "give --join-user and its password, or --join-cert, for a user with the role root");
             }
 
-            return refusal.Code == StatusCode.Unimplemented ? new(StatusCode.Unavailable, NoGrpc) : refusal;
+            return refusal.Code == StatusCode.Unimplemented ? new NotServedException("it serves no gRPC") : refusal;
+        }
+
+        if (error.InnerException is RpcException { Status.DebugException: NoConnectionException { Refusal: { } alert } })
+        {
+            return new JoinFlagException(alert, CheckTls);
         }
 
         Exception cause = error.GetBaseException();
-        bool lacksGrpc = cause is HttpProtocolException or HttpIOException
-            || cause.Message.Contains("HTTP/2", StringComparison.Ordinal)
-            || cause.Message.Contains("no application protocol", StringComparison.Ordinal);
-        if (!lacksGrpc && (cause is AuthenticationException || cause.Message.Contains("certificate", StringComparison.Ordinal)
-            || cause.Message.Contains("TLS handshake failed", StringComparison.Ordinal)))
-        {
-            return new JoinFlagException(cause.Message, CheckTls);
-        }
-
-        return new EtcdException(StatusCode.Unavailable, lacksGrpc ? NoGrpc : cause.Message);
+        return cause is not (SocketException or TimeoutException)
+            && CallFailure.Causes(error).Any(each => each is HttpRequestException or HttpIOException)
+            ? new NotServedException(TlsAlert.Of(cause) ?? CallFailure.Reason(error))
+            : new EtcdException(StatusCode.Unavailable, cause.Message, cause);
     }
 
     private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Message)
@@ -274,4 +293,7 @@ internal sealed class JoinNetwork : IJoinNetwork
             throw new IOException($"cannot read --join-password-file: {error.Message}", error);
         }
     }
+
+    /// <summary>The endpoint has accepted the connection, but not the TLS handshake or the protocol.</summary>
+    private sealed class NotServedException(string message) : EtcdException(StatusCode.Unavailable, message);
 }
