@@ -9,6 +9,9 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
     /// <summary>Flags added to every command, such as those for certificates or a user.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
+    /// <summary>Environment variables for every command.</summary>
+    public IReadOnlyDictionary<string, string>? Variables { get; init; }
+
     public static Ctl To(params ClusterMember[] members) => new(Programs.Etcdctl, EndpointsOf(members));
 
     public static string EndpointsOf(IEnumerable<ClusterMember> members) =>
@@ -20,8 +23,8 @@ public sealed record Ctl(string Program, string Endpoints, string? NetworkNamesp
     {
         string[] words = [$"--endpoints={Endpoints}", .. Options, .. arguments];
         return NetworkNamespace is null
-            ? Command.RunAsync(Program, words, input)
-            : Command.RunAsync("ip", ["netns", "exec", NetworkNamespace, Program, .. words], input);
+            ? Command.RunAsync(Program, words, input, Variables)
+            : Command.RunAsync("ip", ["netns", "exec", NetworkNamespace, Program, .. words], input, Variables);
     }
 
     /// <summary>Runs an etcdctl command, asserts that it succeeds, and returns its standard output.</summary>

@@ -32,6 +32,9 @@ internal sealed class SecretCluster : IAsyncDisposable
     /// <summary>The members' addresses, without a scheme.</summary>
     public string Endpoints => string.Join(',', Members.Select(member => $"{member.Host.Address}:2379"));
 
+    /// <summary>Environment variables for etcdctl.</summary>
+    public Dictionary<string, string> Variables { get; } = [];
+
     public Ctl Admin => With($"--profile={AdminProfile}");
 
     /// <summary>Returns the options of a client, with timeouts for a busy machine.</summary>
@@ -43,7 +46,8 @@ internal sealed class SecretCluster : IAsyncDisposable
         KeepAliveTimeout = TimeSpan.FromMinutes(1),
     };
 
-    public Ctl With(params string[] credentials) => new(Programs.Etcdctl, Endpoints) { Options = [.. Timeouts, .. credentials] };
+    public Ctl With(params string[] credentials) =>
+        new(Programs.Etcdctl, Endpoints) { Options = [.. Timeouts, .. credentials], Variables = Variables };
 
     public string SecretFlag(ClusterMember member) => $"--cluster-secret={CopyOf(member)}";
 
@@ -54,7 +58,13 @@ internal sealed class SecretCluster : IAsyncDisposable
     }
 
     /// <summary>Starts the members with these flags, and founds the cluster with "cluster init".</summary>
-    public async Task InitAsync(params string[] flags)
+    public Task InitAsync(params string[] flags)
+    {
+        Start(flags);
+        return InitStartedAsync();
+    }
+
+    public void Start(params string[] flags)
     {
         foreach (ClusterMember member in Members)
         {
@@ -62,12 +72,15 @@ internal sealed class SecretCluster : IAsyncDisposable
             member.ExtraArguments.AddRange([SecretFlag(member), "--election-timeout=10000", .. flags]);
             member.Join(Members);
         }
+    }
 
+    public async Task InitStartedAsync()
+    {
         await using var init = RunningProgram.Start(Programs.Etcdctl,
         [
             $"--cluster-secret={Secret}", $"--endpoints={Endpoints}", .. Timeouts,
             "cluster", "init", "--wait=5m", $"--profile-out={AdminProfile}",
-        ]);
+        ], environment: Variables);
         Assert.True(await init.ExitAsync(seconds: 360) == 0, init.Output);
     }
 
