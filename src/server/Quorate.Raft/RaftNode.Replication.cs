@@ -1,4 +1,3 @@
-using Quorate.Raft.Quorum;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
