@@ -22,6 +22,10 @@ public sealed partial class SimulatedRun
             // Only a member without pre-vote can unseat a healthy leader.
             RestartFollower(disruptive);
         }
+        else if (voters >= 4 && _random.Next(5) == 0)
+        {
+            ReadInMinority(members, leader);
+        }
         else if (voters >= 3 && _random.Next(8) == 0)
         {
             HangForLong(members, leader);
@@ -117,6 +121,26 @@ public sealed partial class SimulatedRun
         ExpectWrite(others, (12 * timeout) + TimeSpan.FromSeconds(2), $"the leader {how}");
         EndFaults();
         ExpectPromptRecovery(mayHaveSlowVotes: false);
+        CheckConvergence();
+    }
+
+    /// <summary>
+    /// Cuts off the leader together with one follower. The two are no quorum, so neither may confirm a read. Random partitions
+    /// hardly ever show such a read as stale, because the leader steps down before the others have written anything.
+    /// </summary>
+    private void ReadInMinority(Machine[] members, Machine leader)
+    {
+        Machine[] minority = [leader, members.Where(machine => machine != leader).ElementAt(_random.Next(members.Length - 1))];
+        _cluster.Trace.Mark(leader.Number, "the leader is cut off with one follower", "!");
+        foreach (Machine other in members.Except(minority))
+        {
+            Array.ForEach(minority, machine => _cluster.Network.CutBothWays(machine.Number, other.Number));
+        }
+
+        Task[] reads = [.. minority.Select(machine => machine.Member!.ReadBarrierAsync(CancellationToken.None).AsTask())];
+        _cluster.Run(3 * ElectionTimeout);
+        Truth.Expect(!reads.Any(read => read.IsCompletedSuccessfully), "a read is confirmed without a quorum");
+        EndFaults();
         CheckConvergence();
     }
 
