@@ -61,9 +61,10 @@ jobs:
           global-json-file: global.json
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 20.20.2
       - uses: mamba-org/setup-micromamba@v2
         with:
+          micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/long ${{ matrix.check }}
