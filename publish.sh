@@ -16,9 +16,10 @@ fail() {
 }
 
 [ "$system" != "$(uname -sm | sed -e 's/Linux /linux-/' -e s/x86_64/x64/ -e s/aarch64/arm64/)" ] || system=
+options=(-v quiet --nologo)
 case $system in
   "")
-    options=(--ucr)
+    # Native AOT implies this machine's runtime. With --use-current-runtime, all libraries would be compiled a second time.
     command -v clang >/dev/null || options+=(-p:CppCompilerAndLinker=gcc)
     ;;
   linux-x64 | linux-arm64)
@@ -31,12 +32,12 @@ for word; do shift; case \$word in --target=*) ;; *) set -- "\$@" "\$word" ;; es
 exec $triplet-gcc "\$@"
 LINKER
     chmod +x "$work/gcc"
-    options=(-r "$system" "-p:CppCompilerAndLinker=$work/gcc" "-p:ObjCopyName=$triplet-objcopy")
+    options+=(-r "$system" "-p:CppCompilerAndLinker=$work/gcc" "-p:ObjCopyName=$triplet-objcopy")
     ;;
   win-x64 | osx-arm64 | osx-x64)
     # Native AOT cannot build for another operating system. So each program is one file that contains .NET's runtime.
     # The SDK gives those for macOS the ad-hoc signature without which Apple Silicon does not start them.
-    options=(-r "$system" --self-contained -p:PublishAot=false -p:PublishSingleFile=true -p:PublishTrimmed=true
+    options+=(-r "$system" --self-contained -p:PublishAot=false -p:PublishSingleFile=true -p:PublishTrimmed=true
       -p:PublishReadyToRun=true)
     # Wine 8 cannot map compiled code from an uncompressed bundle.
     [ "$system" != win-x64 ] || options+=(-p:EnableCompressionInSingleFile=true)
@@ -51,7 +52,7 @@ mkdir -p "$out"
 out=$(cd "$out" && pwd)
 rm -f "$out/target"
 for name in etcd etcdctl etcdutl; do
-  dotnet publish "src/programs/$name/$name.csproj" -c Release -o "$work/$name" -v quiet --nologo "${options[@]}"
+  dotnet publish "src/programs/$name/$name.csproj" -c Release -o "$work/$name" "${options[@]}"
   install -m 755 "$work/$name/$name$suffix" "$out/$name$suffix"
 done
 dotnet run deploy/licenses.cs -- "$out/THIRD-PARTY-LICENSES.txt" src/programs/{etcd,etcdctl,etcdutl}/obj/project.assets.json
