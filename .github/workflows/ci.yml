@@ -42,7 +42,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        script: [.ci/run, .ci/arm64]
+        script:
+          - .ci/run lint bench
+          - .ci/run unit
+          - .ci/run fuzzing docs simulation
+          - .ci/run end-to-end
+          - .ci/run interop
+          - .ci/run release
+          - .ci/arm64
     runs-on: ubuntu-latest
     timeout-minutes: 90
     # The scripts need root on Debian 12, and make namespaces and mounts.
@@ -65,12 +72,19 @@ jobs:
           global-json-file: global.json
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 20.20.2
       - uses: mamba-org/setup-micromamba@v2
         with:
+          micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: ${{ matrix.script }}
+      - if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: times-${{ strategy.job-index }}
+          path: artifacts/ci/*.tsv
+          if-no-files-found: ignore
 
   # Releases are made on Linux, so these two jobs build there and run on the real system.
   build:

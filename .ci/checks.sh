@@ -1,0 +1,63 @@
+# shellcheck shell=bash
+# Runs the checks of .ci/run and counts their outcomes. The counts are in files, so that checks may run in the background.
+results=$PWD/artifacts/ci
+stage= # the one that is running
+
+clear_results() {
+  rm -rf "$results" && mkdir -p "$results" && touch "$results"/{counts,failures,findings,checks.tsv,stages.tsv}
+}
+
+count() { # count PASSED FAILED SKIPPED
+  # A failure that a full disk does not record must still end the run.
+  echo "$stage $*" >>"$results/counts" || kill $$
+}
+
+fail() { # fail WHAT: the summary repeats it, where a shortened log still has it
+  count 0 1 0
+  printf 'FAILED: %s: %s\n' "$stage" "$1" | tee -a "$results/failures"
+}
+
+has_failed() { grep -q "^$1 [0-9]* [1-9]" "$results/counts"; }
+
+print_totals() { # fails if anything failed
+  awk '{ passed += $2; failed += $3; skipped += $4 }
+    END { printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped; exit (failed > 0 || passed == 0) }' \
+    "$results/counts"
+}
+
+timed() { # timed NAME COMMAND...
+  local started=$SECONDS code=0
+  timeout --verbose --kill-after 1m 40m "${@:2}" </dev/null || code=$? # the limit only ends a hang
+  printf '%d\t%s\t%s\n' $((SECONDS - started)) "$stage" "$1" >>"$results/checks.tsv"
+  return $code
+}
+
+check() { # check NAME COMMAND...
+  if timed "$@"; then
+    count 1 0 0
+    printf 'passed: %s\n' "$1"
+  else
+    fail "$1"
+  fi
+}
+
+# What a fresh seed finds was most likely there before this change. So it is in the summary, and fails only in .ci/long.
+explore() { # explore NAME COMMAND...
+  local log=$results/$stage-${1// /-}.log
+  timed "$@" 2>&1 | tee "$log" || {
+    printf 'FOUND: %s ended with %d: %s\n' "$1" $? "${*:2}"
+    grep -E -m 4 '^failed |^timeout: |FAILED' "$log" | cut -c 1-400 || true
+  } >>"$results/findings"
+}
+
+run_tests() { # run_tests NAME COMMAND...: the command takes the options of `dotnet test`, and prints its counts
+  local log=$results/$1.log code=0 passed failed skipped
+  timed "$@" --report-xunit-ctrf --results-directory "$results/$1" 2>&1 | tee "$log" || code=$?
+  number_of() { sed -n "s/^ *$1: *\([0-9]*\).*/\1/p" "$log" | tail -n 1 | grep . || echo 0; }
+  passed=$(number_of succeeded) failed=$(number_of failed) skipped=$(number_of skipped)
+  count "$passed" "$failed" "$skipped"
+  grep -A 40 -m 4 '^failed ' "$log" | cut -c 1-400 >>"$results/failures"
+  [ $code = 0 ] || [ "$failed" != 0 ] || fail "${*:2} ended with $code"
+  [ $((passed + failed)) != 0 ] || fail "no test ran"
+  [ "$skipped" = 0 ] || fail "tests were skipped: here nothing that they need may be missing"
+}

@@ -1,0 +1,100 @@
+# shellcheck shell=bash disable=SC2034 # .ci/run reads the tables
+# The stages of .ci/run, in their order: quick answers first.
+stages=(lint build unit fuzzing native docs bench simulation end-to-end interop release)
+
+declare -A prerequisites=(
+  [unit]=build [fuzzing]=build [native]=build [docs]=build [simulation]=build
+  [end-to-end]=native [interop]=native [release]=native
+)
+
+# From Debian. .ci/interop and .ci/image install more.
+declare -A packages=(
+  [unit]="openssl python3"
+  [native]="gcc zlib1g-dev"
+  [docs]=python3
+  [bench]="golang-go golang-etcd-server-dev"
+  [end-to-end]="curl iproute2 openssl python3"
+  [release]="curl iproute2 openssl systemd unzip"
+)
+
+# The tests of real processes leave the processors idle much of the time. The stages that only compute, and whose results do not
+# depend on the clock, run beside them at the lowest priority.
+declare -A load=([docs]=computes [bench]=computes [simulation]=computes [end-to-end]=waits [interop]=waits)
+
+export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
+export RunAnalyzers=true # Release builds leave them out otherwise
+export DOTNET_TieredPGO=0 # compilers and tests end before profiling them pays
+unset QUORATE_BIN QUORATE_INTEROP # they select tests
+simulator=tests/server/Quorate.Simulation/bin/Release/net10.0/Quorate.Simulation
+client_simulator=tests/client/Quorate.Client.Simulation/bin/Release/net10.0/Quorate.Client.Simulation
+fresh_seed=$((RANDOM * 32768 + RANDOM))
+
+stage_lint() {
+  local scripts
+  check "installation of the linters" .ci/tools linters console
+  PATH=$PWD/artifacts/linters/bin:$PATH
+  mapfile -t scripts < <(git grep --untracked -lE '^#(!.*[/ ](ba)?sh$| shellcheck shell=)' -- ':!*.md' ':!*.cs')
+  check shellcheck shellcheck "${scripts[@]}"
+  check actionlint actionlint
+  check "planted bugs still apply" tests/plant-bugs --check
+  check "the logic of .ci/run" .ci/test-run
+  check "types, rules and format of the console" npm run --silent --prefix src/programs/console check
+  # The build runs the style rules and the analyzers of `dotnet format`, and a test checks the order of the imports.
+  check "dotnet format" dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/**' '**/bin/**' artifacts
+}
+
+stage_build() {
+  # The downloads overlap with the build. Should they fail, .ci/interop tries again and reports why.
+  if is_planned interop; then timed "downloads for interop" .ci/interop --install >/dev/null 2>&1 & fi
+  check build dotnet build -c Release -v quiet
+  wait
+}
+
+stage_unit() {
+  check "first steps" timeout 300 dotnet run -c Release --no-build --project samples/FirstSteps -- --once
+  run_tests unit dotnet test -c Release --max-parallel-test-modules 1 # the command of the README
+  # The file layer of Windows and macOS.
+  QUORATE_PORTABLE_FILES=1 run_tests portable-files \
+    dotnet test -c Release --no-build --project tests/server/Quorate.Storage.Tests --filter-not-class '*Crash*'
+}
+
+stage_fuzzing() {
+  check parsers tests/server/Quorate.Fuzzing/bin/Release/net10.0/Quorate.Fuzzing --seed 1 --inputs 20000 --seconds 3
+  check "failing calls" $simulator --calls --minutes 0.5 --first-seed 1
+}
+
+stage_native() {
+  check publish ./publish.sh artifacts/bin
+  has_failed native || check smoke .ci/smoke artifacts/bin
+}
+
+stage_docs() {
+  check "documentation site" docs/build
+}
+
+stage_bench() {
+  check "format, vet and build of the Go load" bench/go-load/build artifacts/go-load
+}
+
+stage_simulation() {
+  check simulation $simulator --seeds 200 --first-seed 70001
+  check "client simulation" $client_simulator --seeds 75 --first-seed 1
+  check "simulation of joining" $client_simulator --joining --seeds 70 --first-seed 1
+  explore "fresh seeds" $simulator --seeds 100 --first-seed $fresh_seed
+}
+
+stage_end-to-end() {
+  export QUORATE_BIN=$PWD/artifacts/bin
+  run_tests end-to-end dotnet test -c Release --no-build --project tests/programs/Quorate.EndToEnd.Tests
+}
+
+stage_interop() {
+  export QUORATE_BIN=$PWD/artifacts/bin
+  run_tests interop .ci/interop --no-build
+  explore "fresh random requests" timeout --verbose 300 env QUORATE_FIRST_SEED=$fresh_seed QUORATE_SEEDS=2 \
+    .ci/interop --no-build --filter-class '*DifferentialTests'
+}
+
+stage_release() {
+  check release .ci/release artifacts/bin
+}
