@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Net;
+using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -37,6 +38,37 @@ public sealed class TlsErrorTests
         error = await Assert.ThrowsAsync<EtcdException>(() => patient.StartWatchAsync("k")).WaitAsync(TimeSpan.FromSeconds(60));
         Assert.Contains("certificate", error.Message);
         Assert.False(error.IsTransient);
+    }
+
+    [Theory]
+    [InlineData(null, SslPolicyErrors.None)]
+    [InlineData("other.test", SslPolicyErrors.RemoteCertificateNameMismatch)]
+    public async Task TLS_options_of_the_caller_name_the_server_and_judge_its_certificate(string? name, SslPolicyErrors expected)
+    {
+        await using WebApplication server = await ServeAsync(ClientCertificateMode.NoCertificate);
+        (SslPolicyErrors Errors, bool DownloadsNothing) seen = default;
+        var tls = new SslClientAuthenticationOptions
+        {
+            TargetHost = name,
+            RemoteCertificateValidationCallback = (_, _, chain, errors) =>
+            {
+                seen = (errors, chain!.ChainPolicy.DisableCertificateDownloads);
+                return false;
+            },
+        };
+        await using var client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [server.Urls.Single()],
+            Tls = tls,
+            ConnectTimeout = TimeSpan.FromMinutes(1),
+            CallTimeout = TimeSpan.FromMinutes(1),
+        });
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
+
+        Assert.IsType<AuthenticationException>(error.GetBaseException());
+        Assert.Equal((expected | SslPolicyErrors.RemoteCertificateChainErrors, true), seen);
+        Assert.Null(tls.ApplicationProtocols); // The client works on a copy.
     }
 
     [Fact]
