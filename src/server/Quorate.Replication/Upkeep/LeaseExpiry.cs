@@ -1,7 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 
