@@ -5,6 +5,7 @@ internal static class ProcessMemory
 {
     private const int CacheMilliseconds = 1000;
     private const long LeastMemory = 128 << 20;
+    private const long AmpleRoom = 128 << 20;
 
     private static GCMemoryInfo s_info = GC.GetGCMemoryInfo();
     private static long s_readAt = Environment.TickCount64;
@@ -14,6 +15,9 @@ internal static class ProcessMemory
 
     /// <summary>About the memory of the container or the host, in bytes. The runtime calls 90 % of it a high load.</summary>
     public static long Total => Info.HighMemoryLoadThresholdBytes / 9 * 10;
+
+    /// <summary>Whether less than a quarter of the heap is free, and less than 128 MiB. Garbage counts as used.</summary>
+    public static bool IsShort => Heap - GC.GetTotalMemory(forceFullCollection: false) < Math.Min(Heap / 4, AmpleRoom);
 
     private static GCMemoryInfo Info
     {

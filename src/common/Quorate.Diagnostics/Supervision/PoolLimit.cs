@@ -7,7 +7,7 @@ namespace Quorate.Diagnostics.Supervision;
 /// </summary>
 internal sealed class PoolLimit
 {
-    private const int MostAtStart = 8;
+    private const int MostAtStart = 4;
 
     /// <summary>The workers beyond the processors, for calls that wait for a file. The pool also grows by this many.</summary>
     private const int Spare = 2;
@@ -54,7 +54,7 @@ internal sealed class PoolLimit
     }
 
     /// <summary>Whether this many more threads can run at the same time. Each trial thread starts the next.</summary>
-    private static bool CanStart(int count)
+    public static bool CanStart(int count)
     {
         try
         {

@@ -10,6 +10,7 @@ namespace Quorate.Diagnostics.Supervision;
 internal sealed class ProcessGuard
 {
     private const string MemoryRemedy = "raise the memory limit, or reduce the number of keys, connections and large requests";
+    private const string ThreadRemedy = "raise the limit of threads (pids limit, TasksMax, ulimit -u), or that of memory";
 
     /// <summary>Deadlines are counted in ticks, so that a suspended process does not miss them.</summary>
     private const int TickMilliseconds = 500;
@@ -20,21 +21,14 @@ internal sealed class ProcessGuard
     /// <summary>The time for an orderly stop, which may ask peers and wait for clients.</summary>
     private const int StopTicks = 60;
 
-    /// <summary>A refused request frees its memory at once. A heap that is full for this long serves nobody.</summary>
-    private const int FullHeapTicks = 4;
-
-    /// <summary>In bytes. It exceeds the 8 KiB that the runtime hands to a thread in advance.</summary>
-    private const int ProbeSize = 16 * 1024;
-
     private readonly EtcdLog _log;
     private readonly PoolLimit _pool = new();
+    private readonly HeapCheck _heap = new();
     private volatile string? _task;
     private volatile bool _isOutOfMemory;
     private int _ticks;
     private int _stopDeadline = int.MaxValue;
     private int _exitDeadline = int.MaxValue;
-    private int _fullTicks;
-    private int _collections;
 
     private ProcessGuard(EtcdLog log) => _log = log;
 
@@ -83,8 +77,14 @@ internal sealed class ProcessGuard
         (_task, _isOutOfMemory) = (task, error is OutOfMemoryException);
         try
         {
-            (string, object?)[] cause = _isOutOfMemory ? [("error", LastLine.OutOfMemory), ("remedy", MemoryRemedy)]
-                : [("error", error.Message)];
+            // .NET reports a refused thread as a lack of memory too.
+            (string, object?)[] cause = error switch
+            {
+                OutOfMemoryException or ThreadStartException when !PoolLimit.CanStart(1) =>
+                    [("error", "out of threads or memory"), ("remedy", ThreadRemedy)],
+                OutOfMemoryException => [("error", LastLine.OutOfMemory), ("remedy", MemoryRemedy)],
+                _ => [("error", error.Message)],
+            };
             _log.Fatal(LastLine.Message, [("task", task), .. cause, ("stacktrace", error.ToString())]);
             if (_log.TryDrain())
             {
@@ -103,8 +103,7 @@ internal sealed class ProcessGuard
     {
         while (Interlocked.Increment(ref _ticks) <= Math.Min(Volatile.Read(ref _stopDeadline), Volatile.Read(ref _exitDeadline)))
         {
-            _fullTicks = IsHeapFull() ? _fullTicks + 1 : 0;
-            if (_fullTicks >= FullHeapTicks)
+            if (_heap.StaysFull())
             {
                 LastLine.WriteAndExit("heap", isOutOfMemory: true);
             }
@@ -114,21 +113,5 @@ internal sealed class ProcessGuard
         }
 
         LastLine.WriteAndExit(_task ?? "", _isOutOfMemory);
-    }
-
-    private bool IsHeapFull()
-    {
-        // No allocation fails without a full collection, so an idle process makes no garbage here.
-        int before = _collections;
-        _collections = GC.CollectionCount(GC.MaxGeneration);
-        try
-        {
-            GC.KeepAlive(_collections == before ? null : new byte[ProbeSize]);
-            return false;
-        }
-        catch (OutOfMemoryException)
-        {
-            return true;
-        }
     }
 }

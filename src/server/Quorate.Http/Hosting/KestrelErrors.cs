@@ -9,6 +9,10 @@ internal sealed class KestrelErrors(Supervisor supervisor) : ILoggerProvider, IL
 {
     public const string Category = "Microsoft.AspNetCore.Server.Kestrel";
 
+    // The ids of Kestrel's events.
+    private const int Unexpected = 0;
+    private const int HandlerFailed = 13;
+
     public ILogger CreateLogger(string categoryName) => this;
 
     public IDisposable? BeginScope<TState>(TState state)
@@ -19,7 +23,8 @@ internal sealed class KestrelErrors(Supervisor supervisor) : ILoggerProvider, IL
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
-        if (IsEnabled(logLevel)
+        // The other events are about what a client has sent.
+        if (IsEnabled(logLevel) && eventId.Id is Unexpected or HandlerFailed
             && exception is not (null or IOException or SocketException or OperationCanceledException or ObjectDisposedException))
         {
             supervisor.Report("http", exception);

@@ -21,6 +21,11 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// <summary>Memory never lowers a limit below this number.</summary>
     private const int Least = 256;
 
+    // A wait for memory collects after 50 ms and then every 5 s. It is worth a warning after a second.
+    private const int FirstCollection = 5;
+    private const int AttemptsPerCollection = 500;
+    private const int QuietAttempts = 100;
+
     private const long WarningMilliseconds = 60_000;
 
     private long _open;
@@ -34,12 +39,11 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     {
         double files = ProcessMetrics.FileLimit();
         long byFiles = files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1);
-        return new("client", () => Math.Min(byFiles, FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls())), log);
+        return new("client", () => Math.Min(byFiles, FitNow(hasTls())), log);
     }
 
-    /// <summary>Peers and monitoring need few connections, and must get them while clients are at their limit.</summary>
-    public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
-        new(kind, () => Math.Max(FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls) / 8, Least), log);
+    /// <summary>Peers and monitoring must get connections while clients are at their limit.</summary>
+    public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) => new(kind, () => FitNow(hasTls), log);
 
     /// <summary>Returns how many idle connections fit. Most memory of TLS is OpenSSL's, which is not on the heap.</summary>
     /// <param name="heap">The limit of the managed heap in bytes. Connections get two thirds of what starts free.</param>
@@ -55,9 +59,15 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// <summary>Waits until another connection is allowed.</summary>
     public async Task WaitForRoomAsync(CancellationToken cancellation)
     {
-        while (Open >= Most)
+        for (long attempt = 1; Open >= Most; attempt++)
         {
-            if (Environment.TickCount64 >= _nextWarning)
+            if (attempt % AttemptsPerCollection == FirstCollection && ProcessMemory.IsShort)
+            {
+                // The heap may be full of garbage, which nothing else collects while no client gets in.
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            }
+
+            if (Environment.TickCount64 >= _nextWarning && (attempt > QuietAttempts || !ProcessMemory.IsShort))
             {
                 _nextWarning = Environment.TickCount64 + WarningMilliseconds;
                 log.Warn("the connection limit is reached; new connections wait", ("listener", kind), ("limit", Most),
@@ -76,4 +86,8 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
 
     public void LeaveWhenClosed(ConnectionContext connection) =>
         connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
+
+    /// <summary>Keys and calls share the heap with the connections, so it can run short before they have their share.</summary>
+    private static long FitNow(bool hasTls) =>
+        ProcessMemory.IsShort ? Least : FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls);
 }
