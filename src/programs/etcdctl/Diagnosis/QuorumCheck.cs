@@ -1,3 +1,5 @@
+using System.Net;
+using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
@@ -15,12 +17,20 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
     /// <summary>Returns the cause and the way back; null if no member answers, or the cluster seems to work.</summary>
     public async Task<string?> ExplainAsync()
     {
-        Task<bool[]> leaderless = Task.WhenAll(options.Endpoints.Select(LacksLeaderAsync));
+        Task<Exception?[]> asking = Task.WhenAll(options.Endpoints.Select(RequireLeaderAsync));
         if (await FirstAsync(options.Endpoints.Select(JudgeAsync)).ConfigureAwait(false) is not { } verdict)
         {
-            // With authentication, the list of members needs a login, and that needs a leader.
-            return (await leaderless.ConfigureAwait(false)).Contains(true)
-                ? "The cluster has no leader. The log of the member names the voters that are missing, and how to recover."
+            // With authentication, the list of members needs a login, and that needs a commit.
+            Exception?[] errors = await asking.ConfigureAwait(false);
+            if (errors.Any(error => error is EtcdException { Kind: EtcdErrorKind.NoLeader }))
+            {
+                return "The cluster has no leader. The log of the member names the voters that are missing, and how to recover.";
+            }
+
+            IEnumerable<string> responding = options.Endpoints.Where((_, index) =>
+                errors[index] is null or EtcdException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) });
+            return (await Task.WhenAll(responding.Select(IsStalledAsync)).ConfigureAwait(false)).Contains(true)
+                ? "The member makes no progress, so logins fail. /readyz?verbose of each member names what is stalled there."
                 : null;
         }
 
@@ -32,15 +42,24 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
     private Task<ClusterVerdict?> JudgeAsync(string endpoint) =>
         TryAsync<ClusterVerdict?>(endpoint, async client => await client.GetVerdictAsync().ConfigureAwait(false), _ => null);
 
-    /// <summary>A member checks the header "hasleader" before the permissions.</summary>
-    private Task<bool> LacksLeaderAsync(string endpoint) => TryAsync(endpoint, async client =>
+    /// <summary>Returns the error, if any. A member checks the header "hasleader" before the permissions.</summary>
+    private Task<Exception?> RequireLeaderAsync(string endpoint) => TryAsync<Exception?>(endpoint, async client =>
     {
         // One attempt is enough, and the client repeats only reads.
         await client.CallAsync((calls, call) => new Maintenance.MaintenanceClient(calls)
             .StatusAsync(new StatusRequest(), call.WithHeaders([ClusterConnection.HasLeader])), isRead: false)
             .ConfigureAwait(false);
+        return null;
+    }, error => error);
+
+    /// <summary>Probes need no login.</summary>
+    private Task<bool> IsStalledAsync(string endpoint) => TryAsync(endpoint, async client =>
+    {
+        using var limit = new CancellationTokenSource(s_limit);
+        await MemberHttp.GetAsync(client.Connection, client.Connection.Endpoints[0].Address, "/readyz/progress", limit.Token)
+            .ConfigureAwait(false);
         return false;
-    }, error => error is EtcdException { Kind: EtcdErrorKind.NoLeader });
+    }, error => error is HttpRequestException { StatusCode: HttpStatusCode.ServiceUnavailable });
 
     private async Task<T> TryAsync<T>(string endpoint, Func<EtcdClient, Task<T>> call, Func<Exception, T> failed)
     {
@@ -49,7 +68,8 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
             await using var client = new EtcdClient(options with { Endpoints = [endpoint], CallTimeout = s_limit });
             return await call(client).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is EtcdException or ArgumentException or FormatException)
+        catch (Exception error) when (error is EtcdException or ArgumentException or FormatException or HttpRequestException
+            or OperationCanceledException)
         {
             return failed(error);
         }

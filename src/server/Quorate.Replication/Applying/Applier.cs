@@ -37,6 +37,7 @@ internal sealed class Applier : Worker
     private readonly LocalHistory _history;
     private readonly RequestApplier _requests;
     private readonly ProposalTable _table;
+    private readonly ulong _memberId;
     private readonly CommitTimes _commitTimes;
     private readonly AppliedWaiters _waiters;
     private readonly Completions _completions;
@@ -47,6 +48,7 @@ internal sealed class Applier : Worker
     private readonly ApplyObserver _observer;
     private ulong _applied;
     private long _newestProposal;
+    private long _ownEntries;
     private volatile bool _isApplying;
 
     public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Bootstrapped start)
@@ -67,6 +69,7 @@ internal sealed class Applier : Worker
         _requests = stores.Requests;
         _history = start.History;
         _table = local.Queues.Proposals;
+        _memberId = local.Id;
         _commitTimes = local.Queues.CommitTimes;
         _waiters = local.Queues.Waiters;
         _completions = local.Queues.Completions;
@@ -87,6 +90,9 @@ internal sealed class Applier : Worker
     /// Any thread may read it.
     /// </summary>
     public bool IsApplying => _isApplying;
+
+    /// <summary>Counts the applied requests of this member, also those whose callers have left. Any thread may read it.</summary>
+    public long OwnEntries => Volatile.Read(ref _ownEntries);
 
     private Inbox Inbox { get; }
 
@@ -288,6 +294,7 @@ internal sealed class Applier : Worker
         }
 
         PendingProposal? proposal = id == 0 ? null : _table.RemoveMatching(id, entry.Data.Span);
+        _ownEntries += RequestIds.MayBeOf(_memberId, id) ? 1 : 0;
         long committed = _commitTimes.Take(entry.Index);
         proposal?.Call?.Reached(WritePhase.Committed, committed);
         _newestProposal = Math.Max(_newestProposal, proposal?.Number ?? 0);

@@ -18,14 +18,19 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     private readonly TimeSpan _limit = TimeSpan.FromSeconds(5 * Math.Max(1, local.Options.ElectionTimeout.TotalSeconds));
 
     private readonly StallTimer _commit = new(local, () => (long)local.State.Committed);
+    private readonly StallTimer _forwarding = new(local, () => applier.OwnEntries + (long)local.State.Term);
     private readonly StallTimer _apply = new(local, () => (long)local.AppliedIndex);
     private readonly StallTimer _dispatch = new(local, () => applier.ReplicatedState.Watches.Dispatched);
     private readonly StallTimer _writerStep = new(local, () => writer.StepNumber);
     private readonly StallTimer _applierStep = new(local, () => applier.StepNumber);
     private readonly StallTimer _committerStep = new(local, () => committer.StepNumber);
+    private long _lastForwarding;
 
     /// <summary>Whether entries have been pending for so long that their callers have given up.</summary>
     public bool CommitsTimeOut => _commit.Beyond(local.Options.RequestTimeout) is not null;
+
+    /// <summary>Longer than one call can wait, because a healthy cluster loses a forwarded proposal at times.</summary>
+    private TimeSpan ForwardingLimit => 2 * _limit;
 
     /// <summary>What makes no progress now, causes before their effects. Any thread may read it.</summary>
     public IReadOnlyList<Stall> Stalls
@@ -44,7 +49,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
             Add(Stall.Progress, applier.Name, isExplained ? null : _applierStep.Beyond(_limit), needsRestart: true);
 
             // A member that is starting or has no leader says so instead.
-            Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0 ? _commit.Beyond(_limit) : null);
+            Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0
+                ? _commit.Beyond(_limit) ?? _forwarding.Beyond(ForwardingLimit) : null);
             Add(Stall.Progress, Stall.Apply, local.IsReady ? _apply.Beyond(_limit) : null);
             Add(Stall.Progress, Stall.Dispatch, _dispatch.Beyond(_limit), needsRestart: true);
             Add(Stall.LogOutput, "log", local.Options.LogStepDuration?.Invoke());
@@ -67,6 +73,7 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         if (node.Leader != 0)
         {
             _commit.Tick(AwaitsCommit(node));
+            TickForwarding(node);
         }
 
         _apply.Tick(node.LogEntries.Committed > local.AppliedIndex);
@@ -76,9 +83,25 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         _committerStep.Tick(committer.StepNumber != 0);
     }
 
-    /// <summary>A follower that receives no entries knows of them only from its leader's report or its own callers.</summary>
+    /// <summary>A follower that receives no entries knows of them only from its leader's report.</summary>
     private bool AwaitsCommit(RaftNode node) => node.LogEntries.LastIndex > node.LogEntries.Committed
-        || local.PeerReports.ReportOf(node.Leader) is { IsCommitStalled: true }
-        || (local.AppliedIndex >= node.LogEntries.Committed
-            && local.Queues.Proposals.All.Any(proposal => proposal is { WasProposed: true, Type: EntryType.Normal }));
+        || local.PeerReports.ReportOf(node.Leader) is { IsCommitStalled: true };
+
+    /// <summary>
+    /// The leader knows nothing of proposals that are lost on the way. Their callers give up and retry, so the waits add up. A
+    /// member that is not ready may get no more calls, so the sum is forgotten after a pause.
+    /// </summary>
+    private void TickForwarding(RaftNode node)
+    {
+        if (local.AppliedIndex >= node.LogEntries.Committed
+            && local.Queues.Proposals.All.Any(proposal => proposal is { WasProposed: true, Type: EntryType.Normal }))
+        {
+            _lastForwarding = local.Options.Time.GetTimestamp();
+            _forwarding.Tick(hasWork: true);
+        }
+        else if (local.Options.Time.GetElapsedTime(_lastForwarding) >= ForwardingLimit)
+        {
+            _forwarding.Tick(hasWork: false);
+        }
+    }
 }

@@ -67,14 +67,35 @@ public sealed class ProgressVerdictTests
     }
 
     [Fact]
-    public void A_follower_whose_proposals_vanish_is_stalled_only_while_they_wait()
+    public void One_lost_proposal_is_no_stall()
     {
         _cluster.Loses = message => message.Type == MessageType.Prop;
         _ = _cluster.Propose(Followers[0], "k", "v");
-        Run(6);
-        Assert.Equal(("cannot lose a member", "commit"), (VerdictOf(Followers[0]).Summary, StallsOf(Followers[0])));
+        for (int second = 0; second < 20; second++)
+        {
+            Run(1);
+            AssertAll(Healthy, "");
+        }
+    }
 
-        Run(4);
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_follower_whose_proposals_keep_vanishing_is_stalled_until_one_arrives_or_the_calls_end(bool oneArrives)
+    {
+        _cluster.Loses = message => message.Type == MessageType.Prop;
+        for (int call = 0; call < 2; call++)
+        {
+            _ = _cluster.Propose(Followers[0], "k", "v");
+            Run(4);
+            WriteAndRun(4);
+        }
+
+        Assert.Equal(("cannot lose a member", "commit"), (VerdictOf(_cluster.Leader).Summary, StallsOf(Followers[0])));
+
+        _cluster.Loses = null;
+        _ = oneArrives ? _cluster.Propose(Followers[0], "k", "v") : null;
+        Run(oneArrives ? 3 : 13);
         AssertAll(Healthy, "");
     }
 

@@ -1,4 +1,4 @@
-namespace Quorate.Replication.Loop;
+namespace Quorate.Replication.Queues;
 
 /// <summary>
 /// Creates unique request ids (spec 04 §7.3): the low 16 bits of the member's id, 40 bits of the start time in milliseconds, and
@@ -16,6 +16,8 @@ internal sealed class RequestIds
         _prefix = member << 48;
         _next = ((ulong)start.ToUnixTimeMilliseconds() << 8) & LowBits;
     }
+
+    public static bool MayBeOf(ulong member, ulong id) => (id & ~LowBits) == member << 48;
 
     public ulong Next() => _prefix | (Interlocked.Increment(ref _next) & LowBits);
 }
