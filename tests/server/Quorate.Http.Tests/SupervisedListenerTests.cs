@@ -17,18 +17,25 @@ public sealed class SupervisedListenerTests
     private readonly Port _port = new();
     private readonly List<string> _failures = [];
     private readonly List<string> _lines = [];
+    private bool _isPoolIdle = true;
+    private int _collections;
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task A_loop_that_stops_asking_for_connections_ends_the_member()
+    [Theory]
+    [InlineData(1, SupervisedListenerFactory.MissedChecks)]
+    [InlineData(0, SupervisedListenerFactory.MissedChecksWithoutCollection)]
+    public async Task A_loop_that_stops_asking_ends_the_member_unless_it_may_be_waiting_for_the_pool(int collections, int checks)
     {
         await using IConnectionListener listener = await BindAsync();
         ValueTask<ConnectionContext?> accepting = listener.AcceptAsync(Cancellation);
         Check(100);
         _port.Connect(Cancellation);
         await accepting;
-        Check(SupervisedListenerFactory.MissedChecks - 1);
+        (_isPoolIdle, _collections) = (false, collections);
+        Check(100);
+        _isPoolIdle = true;
+        Check(checks - 1);
         Assert.Empty(_failures);
         Check(1);
         Assert.Equal(["127.0.0.1:1 no longer accepts connections"], _failures);
@@ -67,14 +74,24 @@ public sealed class SupervisedListenerTests
         Assert.Equal(withTls, ConnectionLimit.FitIn(size * MiB / 4 * 3, size * MiB, hasTls: true));
     }
 
-    private void Check(int times) => _time.Advance(times * SupervisedListenerFactory.CheckInterval);
+    private void Check(int times)
+    {
+        for (int check = 0; check < times; check++)
+        {
+            _time.Advance(SupervisedListenerFactory.CheckInterval);
+        }
+    }
 
     private ValueTask<IConnectionListener> BindAsync()
     {
         var supervisor = new Supervisor(log: null, _time);
         supervisor.EndWith((_, error) => _failures.Add(error.Message));
         var limit = new ConnectionLimit("test", () => 1, new EtcdLog(LogLevel.Info, (_, message, _) => _lines.Add(message)));
-        return new SupervisedListenerFactory(_port, limit, supervisor, _time).BindAsync(_port.EndPoint, Cancellation);
+        return new SupervisedListenerFactory(_port, limit, supervisor, _time)
+        {
+            IsPoolIdle = () => _isPoolIdle,
+            FullCollections = () => _collections,
+        }.BindAsync(_port.EndPoint, Cancellation);
     }
 
     private sealed class Port : IConnectionListenerFactory, IConnectionListener

@@ -8,6 +8,10 @@ namespace Quorate.Http.Listening;
 /// Supervises Kestrel's accept loops. After any exception, such a loop leaves the port open and never accepts a connection again.
 /// Kestrel does not expose its task, so the listener notices that it is no longer asked.
 /// </summary>
+/// <remarks>
+/// A busy process must not look like that. A loop that is only late waits in the queue of the thread pool, so a check counts only
+/// if that is empty. And what usually ends a loop is a failed allocation, which follows a full collection.
+/// </remarks>
 /// <param name="limit">Null if the inner listeners limit their connections themselves.</param>
 internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner, ConnectionLimit? limit, Supervisor supervisor,
     TimeProvider time) : IConnectionListenerFactory, IConnectionListenerFactorySelector
@@ -15,35 +19,52 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
     /// <summary>A working loop asks for the next connection within microseconds.</summary>
     public const int MissedChecks = 3;
 
+    public const int MissedChecksWithoutCollection = 30;
+
     public static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(1);
+
+    public Func<bool> IsPoolIdle { get; init; } = () => ThreadPool.PendingWorkItemCount == 0;
+
+    public Func<int> FullCollections { get; init; } = () => GC.CollectionCount(GC.MaxGeneration);
 
     public bool CanBind(EndPoint endpoint) => ((IConnectionListenerFactorySelector)inner).CanBind(endpoint);
 
     public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
-        new Listener(await inner.BindAsync(endpoint, cancellationToken).ConfigureAwait(false), limit, supervisor, time);
+        new Listener(this, await inner.BindAsync(endpoint, cancellationToken).ConfigureAwait(false), limit, supervisor, time);
 
     private sealed class Listener : IConnectionListener
     {
         private readonly CancellationTokenSource _unbound = new();
         private readonly IConnectionListener _inner;
         private readonly ConnectionLimit? _limit;
+        private readonly Supervisor _supervisor;
+        private readonly Func<int> _fullCollections;
         private readonly ITimer _timer;
 
         /// <summary>The number of checks since the last call returned; far below zero while a call waits.</summary>
         private long _missed = long.MinValue;
 
-        public Listener(IConnectionListener inner, ConnectionLimit? limit, Supervisor supervisor, TimeProvider time)
+        private volatile int _collectionsAtReturn;
+
+        public Listener(SupervisedListenerFactory factory, IConnectionListener inner, ConnectionLimit? limit,
+            Supervisor supervisor, TimeProvider time)
         {
-            (_inner, _limit) = (inner, limit);
+            (_inner, _limit, _supervisor, _fullCollections) = (inner, limit, supervisor, factory.FullCollections);
             var abandoned = new InvalidOperationException($"{inner.EndPoint} no longer accepts connections");
-            _timer = time.CreateTimer(Check, null, CheckInterval, CheckInterval);
+
+            // The callbacks of a periodic timer would pile up in a busy pool, and then run together.
+            _timer = time.CreateTimer(Check, null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            _timer.Change(CheckInterval, Timeout.InfiniteTimeSpan);
 
             void Check(object? state)
             {
-                if (Interlocked.Increment(ref _missed) == MissedChecks && !_unbound.IsCancellationRequested)
+                int allowed = _fullCollections() == _collectionsAtReturn ? MissedChecksWithoutCollection : MissedChecks;
+                if (factory.IsPoolIdle() && Interlocked.Increment(ref _missed) >= allowed && !_unbound.IsCancellationRequested)
                 {
                     supervisor.Fail("listener", abandoned);
                 }
+
+                _timer!.Change(CheckInterval, Timeout.InfiniteTimeSpan);
             }
         }
 
@@ -68,8 +89,14 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
             {
                 return null;
             }
+            catch (Exception error) when (!_unbound.IsCancellationRequested)
+            {
+                _supervisor.Fail("listener", error);
+                throw;
+            }
             finally
             {
+                _collectionsAtReturn = _fullCollections();
                 Volatile.Write(ref _missed, 0);
             }
         }
