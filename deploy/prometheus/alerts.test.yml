@@ -70,6 +70,20 @@ tests:
         exp_samples: [{labels: '{alertname="EtcdAuditRecordsLost", severity="warning"}', value: 1}]
       - {expr: *firing, eval_time: 75m, exp_samples: []}
 
+  - name: elections interrupt a stall, and later the connections run out
+    interval: 15s
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x80}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x80}
+      - {series: 'quorate_cluster_concerns{job="etcd", instance="m1", kind="no_progress"}', values: 0 1 1 0 1 1 0 1 1 0 1 1 0x68}
+      - {series: 'quorate_client_connections{job="etcd", instance="m1"}', values: 10x40 256x39}
+      - {series: 'quorate_client_connections_limit{job="etcd", instance="m1"}', values: 256x80}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 3m, exp_samples: [{labels: '{alertname="EtcdNoProgress", severity="critical"}', value: 1}]}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="EtcdConnectionsExhausted", severity="critical"}', value: 1}]
+
   - name: a task fails for the first time, and again much later
     interval: 1m
     input_series:

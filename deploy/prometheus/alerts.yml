@@ -70,8 +70,9 @@ groups:
           summary: 'etcd member {{ $labels.instance }} has no leader'
           description: 'It serves no writes and no linearizable reads. Look at the network between the members.'
 
+      # The elections of a cluster that cannot write interrupt the concern.
       - alert: EtcdNoProgress
-        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="no_progress"}) > 0
+        expr: max by (job) (avg_over_time(quorate_cluster_concerns{job="etcd", kind="no_progress"}[2m])) > 0.4
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -211,6 +212,15 @@ groups:
           runbook: docs/operations/runbooks/failing-task.md
           summary: 'The task {{ $labels.task }} of etcd member {{ $labels.instance }} has failed in the last hour'
           description: 'The member keeps running. Its log has the error under "background task failed".'
+
+      - alert: EtcdConnectionsExhausted
+        expr: quorate_client_connections{job="etcd"} / quorate_client_connections_limit{job="etcd"} > 0.95
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/operations/runbooks/overload.md
+          summary: 'etcd member {{ $labels.instance }} has no room for more client connections'
+          description: 'New clients wait. Look for leaked connections, or raise the limits of memory and open files.'
 
       - alert: EtcdMemoryShort
         expr: >-

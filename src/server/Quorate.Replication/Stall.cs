@@ -28,6 +28,9 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     /// <summary>Whether restarting this member would cure it. That is not so for a disk, other members or a long entry.</summary>
     internal bool NeedsRestart { get; init; }
 
+    /// <summary>Calls never wait for the log. Its reader may also fail on all members at once.</summary>
+    internal bool HurtsClients => Part != LogOutput;
+
     internal string Symptom =>
         $"{Task} has made no progress for {GoDuration.Format(TimeSpan.FromSeconds((long)Duration.TotalSeconds))}";
 
@@ -35,7 +38,6 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     {
         { NeedsRestart: true } => "If this persists, restart it",
         { Part: Disk } => "Check its disk for errors, free space and I/O limits",
-        { Part: LogOutput } => "Unblock the program that reads its log",
         { Task: Commit } => "Check the disks of the other voters, and the network between them",
         _ => "Wait if it applies a large request or a snapshot; otherwise check its disk",
     };

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -56,8 +57,9 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
     private Task<bool> IsStalledAsync(string endpoint) => TryAsync(endpoint, async client =>
     {
         using var limit = new CancellationTokenSource(s_limit);
-        await MemberHttp.GetAsync(client.Connection, client.Connection.Endpoints[0].Address, "/readyz/progress", limit.Token)
-            .ConfigureAwait(false);
+        IReadOnlyList<EndpointAddress> addresses =
+            await new EndpointResolver(client.Options).ResolveAsync(endpoint, limit.Token).ConfigureAwait(false);
+        await MemberHttp.GetAsync(client.Connection, addresses[0], "/readyz/progress", limit.Token).ConfigureAwait(false);
         return false;
     }, error => error is HttpRequestException { StatusCode: HttpStatusCode.ServiceUnavailable });
 
@@ -69,7 +71,7 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
             return await call(client).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or ArgumentException or FormatException or HttpRequestException
-            or OperationCanceledException)
+            or OperationCanceledException or SocketException)
         {
             return failed(error);
         }

@@ -6,7 +6,6 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
-using Quorate.Replication.Loop;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;

@@ -42,7 +42,7 @@ internal static class LocalVerdict
         IsApplyStalled = stalls.Any(stall => stall is { Part: Stall.Progress, Task: not (Stall.Commit or Stall.Dispatch) }),
         Findings =
         {
-            stalls.Take(1).Select(stall => new Concern(ConcernKind.MemberStalled, local.Id,
+            stalls.Where(stall => stall.HurtsClients).Take(1).Select(stall => new Concern(ConcernKind.MemberStalled, local.Id,
                 $"{local.Options.Name} is stalled: {stall.Symptom}. {stall.Remedy}").ToFinding()),
             local.Findings.All.Select(each => each.ToFinding()),
         },

@@ -26,7 +26,8 @@ internal sealed class LeaderWatchdog(MemberContext local)
             is not 0 and var successor)
         {
             local.Log.Warn("the entries of this leader reach no quorum, and it hands over", local.Log.Local,
-                ("transferee-member-id", successor.ToString("x")), ("remedy", "check whether its links drop large packets"));
+                ("transferee-member-id", successor.ToString("x")),
+                ("remedy", "check whether its links drop large packets, or are too slow for the size of the values"));
         }
 
         if (local.AppliedIndex != _applied || _applied >= node.LogEntries.Applying)

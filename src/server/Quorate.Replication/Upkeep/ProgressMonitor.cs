@@ -18,7 +18,7 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     private readonly TimeSpan _limit = TimeSpan.FromSeconds(5 * Math.Max(1, local.Options.ElectionTimeout.TotalSeconds));
 
     private readonly StallTimer _commit = new(local, () => (long)local.State.Committed);
-    private readonly StallTimer _forwarding = new(local, () => applier.OwnEntries + (long)local.State.Term);
+    private readonly StallTimer _forwarding = new(local, () => applier.OwnEntries);
     private readonly StallTimer _apply = new(local, () => (long)local.AppliedIndex);
     private readonly StallTimer _dispatch = new(local, () => applier.ReplicatedState.Watches.Dispatched);
     private readonly StallTimer _writerStep = new(local, () => writer.StepNumber);
@@ -88,8 +88,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         || local.PeerReports.ReportOf(node.Leader) is { IsCommitStalled: true };
 
     /// <summary>
-    /// The leader knows nothing of proposals that are lost on the way. Their callers give up and retry, so the waits add up. A
-    /// member that is not ready may get no more calls, so the sum is forgotten after a pause.
+    /// The leader knows nothing of proposals that are lost on the way. Their callers give up and retry, so the waits add up,
+    /// also across elections. A member that is not ready may get no more calls, so the sum is forgotten after a pause.
     /// </summary>
     private void TickForwarding(RaftNode node)
     {

@@ -184,6 +184,7 @@ public sealed class StallTests
             await GetAsync(server, "/readyz/log_output"));
         Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
         Assert.NotEqual("0", StalledSince(server, "log_output"));
+        Assert.StartsWith("{\"health\":\"true\"", (await GetAsync(server, "/health")).Body);
     }
 
     private static string StalledSince(TestServer server, string part)

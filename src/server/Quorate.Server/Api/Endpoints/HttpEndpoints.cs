@@ -150,7 +150,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         }
 
         // Liveness probes from before /livez use the serializable form.
-        if (member.Stalls.FirstOrDefault(each => each.NeedsRestart || !isSerializable) is { } stall)
+        if (member.Stalls.FirstOrDefault(each => isSerializable ? each.NeedsRestart : each.HurtsClients) is { } stall)
         {
             return $"STALLED: {stall.Symptom}";
         }
