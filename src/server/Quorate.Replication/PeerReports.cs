@@ -34,7 +34,9 @@ internal sealed class PeerReports
         var told = answers.Where(each => each.IsOurs).ToDictionary(each => each.Member.Id, each => each.Cluster!);
         if (_latest is null || time.GetElapsedTime(_latest.Timestamp) >= s_patience)
         {
-            (_due, _latest) = (_latest, new Progress(time.GetTimestamp(), leader, AppliedBy(leader) ?? local.AppliedIndex));
+            // A Go leader does not report its index.
+            ulong applied = AppliedBy(leader) ?? told.Keys.Append(local.Id).Max(id => AppliedBy(id) ?? 0);
+            (_due, _latest) = (_latest, new Progress(time.GetTimestamp(), leader, applied));
         }
 
         // An election delays all members.

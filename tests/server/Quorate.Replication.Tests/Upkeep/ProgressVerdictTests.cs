@@ -67,6 +67,16 @@ public sealed class ProgressVerdictTests
     }
 
     [Fact]
+    public void A_follower_that_gets_no_entries_from_a_Go_leader_sees_from_the_others_that_it_is_behind()
+    {
+        ulong starved = Followers[0].Running.Id;
+        _cluster.Leader.ImitatesGo = true;
+        _cluster.Loses = message => message.Type == MessageType.App && message.To == starved;
+        WriteAndRun(20);
+        Assert.All(Followers, follower => Assert.Equal(0, VerdictOf(follower).FailureTolerance));
+    }
+
+    [Fact]
     public void One_lost_proposal_is_no_stall()
     {
         _cluster.Loses = message => message.Type == MessageType.Prop;
