@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// <summary>Checks that the files in "deploy" and the command references in "docs" match the programs.</summary>
 public sealed partial class OperatorFilesTests
 {
-    /// <summary>Metrics that a member exports only when it has peers or certificates.</summary>
+    /// <summary>Metrics that a member exports only when it has peers or certificates, or after a failure.</summary>
     private static readonly string[] s_conditional =
     [
         "quorate_certificate_expiry_timestamp_seconds", "quorate_certificate_warning_timestamp_seconds",
