@@ -13,17 +13,17 @@ public sealed class Connection : IDisposable
 
     /// <param name="through">Wraps the call invoker, for example with an interceptor.</param>
     public Connection(ClusterMember member, Func<CallInvoker, CallInvoker>? through = null)
+        : this(member.Host, member.Host.ClientUrl, through)
     {
-        var handler = new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(1), EnableMultipleHttp2Connections = false };
-        if (member.Host.NetworkNamespace is { } name)
-        {
-            handler.ConnectCallback = (context, cancellation) =>
-                NamespaceSockets.ConnectAsync(name, context.DnsEndPoint, cancellation);
-        }
+    }
 
-        _channel = GrpcChannel.ForAddress(member.Host.ClientUrl, new GrpcChannelOptions
+    /// <summary>Connects to any client URL on a host, such as that of a proxy.</summary>
+    public Connection(Host host, string url, Func<CallInvoker, CallInvoker>? through = null)
+    {
+        _channel = GrpcChannel.ForAddress(url, new GrpcChannelOptions
         {
-            HttpHandler = handler,
+            HttpHandler = HandlerFor(host),
+            DisposeHttpClient = true,
             InitialReconnectBackoff = TimeSpan.FromMilliseconds(20),
             MaxReconnectBackoff = TimeSpan.FromMilliseconds(100),
             MaxReceiveMessageSize = null,
@@ -52,6 +52,26 @@ public sealed class Connection : IDisposable
 
     /// <summary>Returns a gRPC deadline that is the given number of seconds from now.</summary>
     public static DateTime Within(double seconds) => DateTime.UtcNow.AddSeconds(seconds);
+
+    /// <summary>Returns an HTTP handler that connects from within the host's network namespace.</summary>
+    public static SocketsHttpHandler HandlerFor(Host host)
+    {
+        var handler = new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(1), EnableMultipleHttp2Connections = false };
+        if (host.ClientTls is { } tls)
+        {
+            // The timeout includes the handshake.
+            (handler.SslOptions, handler.ConnectTimeout) = (tls, TimeSpan.FromSeconds(10));
+        }
+
+        if (host.NetworkNamespace is { } name)
+        {
+            handler.UseProxy = false;
+            handler.ConnectCallback = (context, cancellation) =>
+                NamespaceSockets.ConnectAsync(name, context.DnsEndPoint, cancellation);
+        }
+
+        return handler;
+    }
 
     public void Dispose() => _channel.Dispose();
 }

@@ -39,5 +39,16 @@ public sealed class FailingProgram : IDisposable
             "-e", $"inject=fsync,fdatasync:delay_enter={milliseconds * 1000}"]);
     }
 
+    /// <summary>Injects a fault into a running program until the result is disposed. Returns once it is in effect.</summary>
+    /// <param name="fault">As for the constructor.</param>
+    public static async Task<RunningProgram> InjectAsync(RunningProgram program, string fault)
+    {
+        Needs.Require(File.Exists(Strace), "strace is not installed");
+        var tracer = RunningProgram.Start(Strace,
+            ["-fy", "-s0", "-p", $"{program.Id}", "-e", $"trace={fault.Split(':')[0]}", "-e", $"inject={fault}"]);
+        await tracer.PrintedAsync("attached");
+        return tracer;
+    }
+
     public void Dispose() => _files.Delete(recursive: true);
 }

@@ -1,3 +1,5 @@
+using System.Net.Security;
+
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>A member's IP address and its network namespace. The namespace is null for the machine's own network.</summary>
@@ -7,6 +9,9 @@ public sealed record Host(string Address, string? NetworkNamespace)
 
     /// <summary>The URL scheme: "http", or "https" for a member with certificates.</summary>
     public string Scheme { get; init; } = "http";
+
+    /// <summary>The TLS settings with which a <see cref="Connection"/> reaches this host.</summary>
+    public SslClientAuthenticationOptions? ClientTls { get; init; }
 
     /// <summary>
     /// If set, the member talks to its peers over a Unix socket in the working directory instead of TCP. The value is the host

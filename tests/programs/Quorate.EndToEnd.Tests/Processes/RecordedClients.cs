@@ -17,20 +17,20 @@ public sealed class RecordedClients : IAsyncDisposable
     private const string Prefix = "recorded/";
     private const int Keys = 5;
 
-    /// <summary>Clients pause between calls, so that they leave processor time for the members.</summary>
-    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(3);
-
     private readonly CancellationTokenSource _stop = new();
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentQueue<Operation> _operations = new();
     private readonly Func<IReadOnlyList<ClusterMember>> _members;
     private readonly Task[] _clients;
     private readonly string _prefix;
+    private readonly int _pause;
     private int _answered;
 
     /// <param name="members">Returns the current members; called for every request.</param>
-    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix)
+    /// <param name="pause">Milliseconds between a client's calls, which leave processor time for the members.</param>
+    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix, int pause = 3)
     {
+        _pause = pause;
         _prefix = prefix;
         _members = members;
         _clients = [.. Enumerable.Range(0, clients).Select(number => Task.Run(() => RunAsync(number)))];
@@ -151,7 +151,7 @@ public sealed class RecordedClients : IAsyncDisposable
             }
 
             _operations.Enqueue(operation);
-            await Task.Delay(s_pause);
+            await Task.Delay(_pause);
         }
     }
 

@@ -13,31 +13,48 @@ namespace Quorate.EndToEnd.Tests.Processes;
 public sealed class RecordedWatch : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stop = new();
-    private readonly Func<IReadOnlyList<ClusterMember>> _members;
+    private readonly Func<Task<Connection>> _connect;
     private readonly Task _task;
     private readonly List<StoredChange> _events = [];
     private long _next;
-    private int _member;
+    private volatile bool _isCompacted;
+    private volatile string _interruption = "none";
 
     /// <param name="members">Returns the current members; called for every reconnection.</param>
     /// <param name="first">The start revision.</param>
     public RecordedWatch(Func<IReadOnlyList<ClusterMember>> members, long first, int member)
+        : this(() => ConnectAsync(members(), member++), first)
     {
-        _members = members;
+    }
+
+    /// <param name="connect">Opens a new connection, which the watch disposes.</param>
+    /// <param name="first">The start revision.</param>
+    public RecordedWatch(Func<Task<Connection>> connect, long first)
+    {
+        _connect = connect;
         _next = first;
-        _member = member;
         _task = Task.Run(RunAsync);
     }
 
     /// <summary>The recorded events with their values. Await <see cref="UntilAsync"/> before reading this list.</summary>
     public IReadOnlyList<StoredChange> Changes => _events;
 
+    /// <summary>Whether to resume also after the server has cancelled the watch, unless for a compaction.</summary>
+    public bool ResumesCancelled { get; init; }
+
+    /// <summary>Whether the server has cancelled the watch because its next revision is compacted.</summary>
+    public bool IsCompacted => _isCompacted;
+
+    public bool HasReached(long revision) => Interlocked.Read(ref _next) > revision;
+
+    public override string ToString() => $"the watch waits for {Interlocked.Read(ref _next)}; last interruption: {_interruption}";
+
     /// <summary>
     /// Waits until the watch has reached the given revision, stops the watch, and returns all recorded events in order.
     /// </summary>
     public async Task<IReadOnlyList<(long Revision, string Key)>> UntilAsync(long revision)
     {
-        await Eventually.HoldsAsync(() => Task.FromResult(Interlocked.Read(ref _next) > revision),
+        await Eventually.HoldsAsync(() => Task.FromResult(HasReached(revision)),
             () => $"the watch is at {Interlocked.Read(ref _next)} and not at {revision}");
         await DisposeAsync();
         return [.. _events.Select(change => (change.Revision, change.Key))];
@@ -49,20 +66,25 @@ public sealed class RecordedWatch : IAsyncDisposable
         await _task;
     }
 
+    private static Task<Connection> ConnectAsync(IReadOnlyList<ClusterMember> members, int turn) =>
+        Task.FromResult(new Connection(members[turn % members.Count]));
+
     private async Task RunAsync()
     {
         while (!_stop.IsCancellationRequested)
         {
-            IReadOnlyList<ClusterMember> members = _members();
-            using var connection = new Connection(members[_member++ % members.Count]);
             try
             {
+                using Connection connection = await _connect();
                 await WatchAsync(connection);
             }
-            catch (RpcException)
+            catch (RpcException error)
             {
                 // The member has stopped, or the test is ending. Try the next member.
+                _interruption = error.Status.Detail;
             }
+
+            await Task.Delay(50, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -81,6 +103,15 @@ public sealed class RecordedWatch : IAsyncDisposable
         });
         while (await watch.ResponseStream.MoveNext(_stop.Token))
         {
+            if (watch.ResponseStream.Current is { Canceled: true } cancelled)
+            {
+                (_isCompacted, _interruption) = (cancelled.CompactRevision > _next, $"{cancelled}");
+                if (ResumesCancelled && !_isCompacted)
+                {
+                    return;
+                }
+            }
+
             foreach (Event change in watch.ResponseStream.Current.Events)
             {
                 // Keep only the first 64 bytes of a value, which are enough to identify it.

@@ -13,6 +13,9 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     /// <summary>The path of etcdutl. A test may change it before a start.</summary>
     public string Executable { get; set; } = Programs.Etcdutl;
 
+    /// <summary>The network namespace from which the backup reaches the cluster; null for the machine's own.</summary>
+    public string? NetworkNamespace { get; init; }
+
     public RunningProgram? Program { get; private set; }
 
     /// <summary>The output of all "etcdutl backup run" processes that this object has started.</summary>
@@ -22,7 +25,7 @@ public sealed class RunningBackup(string folder, params string[] source) : IAsyn
     {
         _outputs.Add(Program?.Output ?? "");
         Program = RunningProgram.Start(Executable,
-            ["backup", "run", "--to", folder, "--save-interval=200ms", .. source, .. options]);
+            ["backup", "run", "--to", folder, "--save-interval=200ms", .. source, .. options], NetworkNamespace);
     }
 
     public Task<Command> RunAsync(string command, params string[] options) =>
