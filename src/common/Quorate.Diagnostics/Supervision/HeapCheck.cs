@@ -3,58 +3,33 @@ using System.Diagnostics;
 namespace Quorate.Diagnostics.Supervision;
 
 /// <summary>
-/// Notices a heap that stays full: small allocations fail, or the process does nothing but collect garbage. A refused request
-/// causes that only briefly, because it frees its memory. One thread calls it twice a second.
+/// Notices a heap that is so full that the process does nothing but collect garbage. A refused request causes that only briefly,
+/// because it frees its memory. One thread calls it at intervals. It allocates nothing, because that could then wait forever.
 /// </summary>
 internal sealed class HeapCheck
 {
-    /// <summary>The number of checks in a row that must find the heap full.</summary>
-    public const int FullChecks = 7;
-
-    /// <summary>A few long collections only mean a large heap, or a busy host.</summary>
-    public const int FutileCollections = 20;
+    /// <summary>A few long collections only mean a large heap, or a busy or suspended host.</summary>
+    private const int FutileCollections = 15;
 
     private const double FutileShare = 0.9;
 
-    /// <summary>In bytes. It exceeds the 8 KiB that the runtime hands to a thread in advance.</summary>
-    private const int ProbeSize = 16 * 1024;
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3.5);
 
-    private Sample _last;
-    private int _fullChecks;
-    private int _collectionsBefore;
+    /// <summary>The last sample up to which the process had time for its work.</summary>
+    private Sample _working;
 
-    public bool StaysFull()
-    {
-        // No allocation fails without a full collection, so an idle process makes no garbage here.
-        bool hasRoom = GC.CollectionCount(GC.MaxGeneration) == _last.Collections || CanAllocate();
-        return StaysFull(new Sample(Stopwatch.GetElapsedTime(0), GC.GetTotalPauseDuration(), GC.CollectionCount(GC.MaxGeneration),
-            hasRoom));
-    }
+    public bool StaysFull() =>
+        StaysFull(new Sample(Stopwatch.GetElapsedTime(0), GC.GetTotalPauseDuration(), GC.CollectionCount(GC.MaxGeneration)));
 
     public bool StaysFull(Sample now)
     {
-        bool onlyCollects = now.Collections > _last.Collections
-            && now.Paused - _last.Paused > FutileShare * (now.Time - _last.Time);
-        (_fullChecks, _collectionsBefore) = onlyCollects || !now.HasRoom ? (_fullChecks + 1, _collectionsBefore)
-            : (0, now.Collections);
-        _last = now;
-        return _fullChecks >= FullChecks && (!now.HasRoom || now.Collections - _collectionsBefore >= FutileCollections);
-    }
-
-    private static bool CanAllocate()
-    {
-        try
-        {
-            GC.KeepAlive(new byte[ProbeSize]);
-            return true;
-        }
-        catch (OutOfMemoryException)
-        {
-            return false;
-        }
+        bool onlyCollects = now.Collections > _working.Collections
+            && now.Paused - _working.Paused > FutileShare * (now.Time - _working.Time);
+        _working = onlyCollects ? _working : now;
+        return now.Time - _working.Time >= s_patience && now.Collections - _working.Collections >= FutileCollections;
     }
 
     /// <param name="Paused">The total time for which collections have stopped the process.</param>
     /// <param name="Collections">The number of full collections so far.</param>
-    public readonly record struct Sample(TimeSpan Time, TimeSpan Paused, int Collections, bool HasRoom);
+    public readonly record struct Sample(TimeSpan Time, TimeSpan Paused, int Collections);
 }

@@ -5,17 +5,17 @@ namespace Quorate.Diagnostics.Supervision;
 /// abort the process, or count on a worker that does not exist. So it is limited to the workers that it has, and gets more only
 /// after trial threads have started. The executables set ThreadsToKeepAlive, so workers never end.
 /// </summary>
-internal sealed class PoolLimit
+internal static class PoolLimit
 {
     private const int MostAtStart = 4;
 
     /// <summary>The workers beyond the processors, for calls that wait for a file. The pool also grows by this many.</summary>
     private const int Spare = 2;
 
-    private volatile int _limit;
+    private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Starts the first workers, without waiting for them.</summary>
-    public void StartWorkers()
+    public static void Start()
     {
         int count = Math.Min(Environment.ProcessorCount, MostAtStart) + Spare;
         if (!OperatingSystem.IsLinux() || !SetLimits(count, count))
@@ -24,26 +24,27 @@ internal sealed class PoolLimit
         }
 
         // Each item holds its worker until all have one.
-        var all = new Barrier(count, _ => _limit = count);
+        var all = new Barrier(count + 1);
+        new Thread(() => Run(all, count)) { Name = "pool-limit", IsBackground = true }.UnsafeStart();
         for (int worker = 0; worker < count; worker++)
         {
             ThreadPool.UnsafeQueueUserWorkItem(static all => all.SignalAndWait(), all, preferLocal: false);
         }
     }
 
-    /// <summary>Allows more workers while all are busy and work is waiting. One thread calls it at intervals.</summary>
-    public void Adjust()
+    /// <summary>Allows more workers while all are busy and work is waiting.</summary>
+    private static void Run(Barrier started, int limit)
     {
-        if (_limit == 0)
+        started.SignalAndWait();
+        while (true)
         {
-            return;
+            Thread.Sleep(s_interval);
+            ThreadPool.GetAvailableThreads(out int available, out _);
+            int workers = ThreadPool.ThreadCount;
+            bool isShort = limit - available >= workers && ThreadPool.PendingWorkItemCount > 0;
+            limit = isShort && CanStart(Spare) ? workers + Spare : workers;
+            SetLimits(Math.Min(Environment.ProcessorCount, limit), limit);
         }
-
-        ThreadPool.GetAvailableThreads(out int available, out _);
-        int workers = ThreadPool.ThreadCount;
-        bool isShort = _limit - available >= workers && ThreadPool.PendingWorkItemCount > 0;
-        _limit = isShort && CanStart(Spare) ? workers + Spare : workers;
-        SetLimits(Math.Min(Environment.ProcessorCount, _limit), _limit);
     }
 
     /// <summary>The minimum must never exceed the maximum, whichever way they move.</summary>

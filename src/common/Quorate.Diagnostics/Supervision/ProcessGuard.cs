@@ -22,7 +22,6 @@ internal sealed class ProcessGuard
     private const int StopTicks = 60;
 
     private readonly EtcdLog _log;
-    private readonly PoolLimit _pool = new();
     private readonly HeapCheck _heap = new();
     private volatile string? _task;
     private volatile bool _isOutOfMemory;
@@ -53,7 +52,7 @@ internal sealed class ProcessGuard
             return true;
         });
         new Thread(guard.Watch) { Name = "guard", IsBackground = true }.UnsafeStart();
-        guard._pool.StartWorkers();
+        PoolLimit.Start();
     }
 
     /// <summary>Ends the process unless the orderly stop after a failure does that in time.</summary>
@@ -99,6 +98,7 @@ internal sealed class ProcessGuard
         LastLine.WriteAndExit(task, _isOutOfMemory);
     }
 
+    /// <summary>It must neither allocate nor wait for another thread.</summary>
     private void Watch()
     {
         while (Interlocked.Increment(ref _ticks) <= Math.Min(Volatile.Read(ref _stopDeadline), Volatile.Read(ref _exitDeadline)))
@@ -108,7 +108,6 @@ internal sealed class ProcessGuard
                 LastLine.WriteAndExit("heap", isOutOfMemory: true);
             }
 
-            _pool.Adjust();
             Thread.Sleep(TickMilliseconds);
         }
 

@@ -4,25 +4,28 @@ namespace Quorate.Server.Tests.Operations;
 
 public sealed class HeapCheckTests
 {
-    private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(0.5);
-
     private readonly HeapCheck _check = new();
     private HeapCheck.Sample _now;
 
+    /// <param name="seconds">The time between checks. Collections delay them.</param>
+    /// <param name="expectedCheck">The first check that finds the heap full; 0 for none.</param>
     [Theory]
-    [InlineData(0.99, 5, true, HeapCheck.FullChecks)]
-    [InlineData(0.99, 1, true, HeapCheck.FutileCollections)]
-    [InlineData(0.10, 1, false, HeapCheck.FullChecks)]
-    [InlineData(0.70, 5, true, 0)]
-    [InlineData(0.99, 0, true, 0)]
-    public void The_heap_is_full_if_allocations_keep_failing_or_full_collections_take_all_the_time(double paused,
-        int collections, bool hasRoom, int expectedCheck) =>
-        Assert.Equal(expectedCheck, Enumerable.Range(1, 100).FirstOrDefault(_ => Check(paused, collections, hasRoom)));
+    [InlineData(0.5, 0.99, 5, 7)]
+    [InlineData(2, 0.99, 20, 2)]
+    [InlineData(2, 0.99, 1, 15)]
+    [InlineData(0.5, 0.70, 5, 0)]
+    [InlineData(0.5, 0.99, 0, 0)]
+    public void The_heap_is_full_if_many_full_collections_take_all_the_time(double seconds, double paused, int collections,
+        int expectedCheck) =>
+        Assert.Equal(expectedCheck, Enumerable.Range(1, 100).FirstOrDefault(_ => Check(seconds, paused, collections)));
 
     [Fact]
-    public void Shortages_that_pass_do_not_add_up() => Assert.DoesNotContain(Enumerable.Range(0, 100),
-        number => number % HeapCheck.FullChecks == 0 ? Check(0.1, 1, hasRoom: true) : Check(1, 10, hasRoom: false));
+    public void Shortages_that_pass_do_not_add_up() =>
+        Assert.DoesNotContain(Enumerable.Range(0, 100), number => Check(0.5, number % 7 == 0 ? 0.1 : 1, collections: 10));
 
-    private bool Check(double paused, int collections, bool hasRoom) => _check.StaysFull(
-        _now = new(_now.Time + s_tick, _now.Paused + (paused * s_tick), _now.Collections + collections, hasRoom));
+    private bool Check(double seconds, double paused, int collections)
+    {
+        var time = TimeSpan.FromSeconds(seconds);
+        return _check.StaysFull(_now = new(_now.Time + time, _now.Paused + (paused * time), _now.Collections + collections));
+    }
 }
