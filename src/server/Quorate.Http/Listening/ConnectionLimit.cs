@@ -21,15 +21,16 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// <summary>Memory never lowers a limit below this number.</summary>
     private const int Least = 256;
 
-    // A wait for memory collects after 50 ms and then every 5 s. It is worth a warning after a second.
-    private const int FirstCollection = 5;
-    private const int AttemptsPerCollection = 500;
-    private const int QuietAttempts = 100;
-
+    private const int AcceptsInARow = 16;
     private const long WarningMilliseconds = 60_000;
+    private const long CollectionMilliseconds = 5000;
+
+    private static readonly TimeSpan s_slowPace = TimeSpan.FromMilliseconds(100);
 
     private long _open;
+    private long _accepts;
     private long _nextWarning;
+    private long _nextCollection;
 
     public long Open => Volatile.Read(ref _open);
 
@@ -59,15 +60,10 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// <summary>Waits until another connection is allowed.</summary>
     public async Task WaitForRoomAsync(CancellationToken cancellation)
     {
-        for (long attempt = 1; Open >= Most; attempt++)
+        await PaceAsync(cancellation).ConfigureAwait(false);
+        while (Open >= Most)
         {
-            if (attempt % AttemptsPerCollection == FirstCollection && ProcessMemory.IsShort)
-            {
-                // The heap may be full of garbage, which nothing else collects while no client gets in.
-                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
-            }
-
-            if (Environment.TickCount64 >= _nextWarning && (attempt > QuietAttempts || !ProcessMemory.IsShort))
+            if (Environment.TickCount64 >= _nextWarning)
             {
                 _nextWarning = Environment.TickCount64 + WarningMilliseconds;
                 log.Warn("the connection limit is reached; new connections wait", ("listener", kind), ("limit", Most),
@@ -87,7 +83,28 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     public void LeaveWhenClosed(ConnectionContext connection) =>
         connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
 
-    /// <summary>Keys and calls share the heap with the connections, so it can run short before they have their share.</summary>
-    private static long FitNow(bool hasTls) =>
-        ProcessMemory.IsShort ? Least : FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls);
+    private static long FitNow(bool hasTls) => FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls);
+
+    /// <summary>
+    /// Keys and calls share the heap, so it can run short below the limit. That slows a surge down, but locks nobody out: the
+    /// heap may only be full of garbage, or hold that many keys for good.
+    /// </summary>
+    private async Task PaceAsync(CancellationToken cancellation)
+    {
+        if (Open >= Least && ProcessMemory.IsShort)
+        {
+            if (Environment.TickCount64 >= _nextCollection)
+            {
+                _nextCollection = Environment.TickCount64 + CollectionMilliseconds;
+                GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
+            }
+
+            await Task.Delay(s_slowPace, cancellation).ConfigureAwait(false);
+        }
+        else if (++_accepts % AcceptsInARow == 0)
+        {
+            // Let the new connections take their memory before the next ones are judged by it.
+            await Task.Yield();
+        }
+    }
 }
