@@ -49,8 +49,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
             Add(Stall.Progress, applier.Name, isExplained ? null : _applierStep.Beyond(_limit), needsRestart: true);
 
             // A member that is starting or has no leader says so instead.
-            Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0
-                ? _commit.Beyond(_limit) ?? _forwarding.Beyond(ForwardingLimit) : null);
+            TimeSpan? forwarding = local.IsLeader ? null : _forwarding.Beyond(ForwardingLimit);
+            Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0 ? _commit.Beyond(_limit) ?? forwarding : null);
             Add(Stall.Progress, Stall.Apply, local.IsReady ? _apply.Beyond(_limit) : null);
             Add(Stall.Progress, Stall.Dispatch, _dispatch.Beyond(_limit), needsRestart: true);
             Add(Stall.LogOutput, "log", local.Options.LogStepDuration?.Invoke());
