@@ -4,6 +4,11 @@ results=$PWD/artifacts/ci
 stage= # the one that is running
 
 clear_results() {
+  # Two runs would mix their counts. Only this shell's child holds the lock, because build servers outlive the run.
+  local answer
+  mkdir -p "$results"
+  read -r answer < <(flock -w 3 "$results.lock" sh -c "echo locked; exec tail --pid=$$ -s 0.1 -f /dev/null >/dev/null 2>&1" 2>&1)
+  [ "$answer" = locked ] || { echo "another .ci/run is using this checkout" >&2; return 1; }
   rm -rf "$results" && mkdir -p "$results" && touch "$results"/{counts,failures,findings,checks.tsv,stages.tsv}
 }
 
@@ -17,6 +22,8 @@ fail() { # fail WHAT: the summary repeats it, where a shortened log still has it
   printf 'FAILED: %s: %s\n' "$stage" "$1" | tee -a "$results/failures"
 }
 
+command_not_found_handle() { fail "there is no command $1" >&2; return 127; }
+
 has_failed() { grep -q "^$1 [0-9]* [1-9]" "$results/counts"; }
 
 print_totals() { # fails if anything failed
@@ -27,7 +34,10 @@ print_totals() { # fails if anything failed
 
 timed() { # timed NAME COMMAND...
   local started=$SECONDS code=0
-  timeout --verbose --kill-after 1m 40m "${@:2}" </dev/null || code=$? # the limit only ends a hang
+  timeout --verbose --kill-after 1m 40m "${@:2}" </dev/null & # the limit only ends a hang
+  trap 'kill $!; exit 130' INT TERM # timeout has a process group of its own
+  wait $! || code=$?
+  trap - INT TERM
   printf '%d\t%s\t%s\n' $((SECONDS - started)) "$stage" "$1" >>"$results/checks.tsv"
   return $code
 }
