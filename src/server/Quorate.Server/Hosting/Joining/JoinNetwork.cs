@@ -100,7 +100,7 @@ internal sealed class JoinNetwork : IJoinNetwork
             if (!await RespondsToHttpAsync(endpoint, timeout, cancellation).ConfigureAwait(false))
             {
                 throw new JoinFlagException(UsesTls(endpoint) ? error.Message : "it closes the connection, and may expect TLS",
-                    CheckTls);
+                    $"{CheckTls}; also that it is a client URL, not a peer URL or a load balancer without a running member");
             }
         }
 
