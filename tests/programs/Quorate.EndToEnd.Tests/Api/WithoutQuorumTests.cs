@@ -31,6 +31,8 @@ public sealed class WithoutQuorumTests
         Assert.Equal(["etcdserver: no leader"], status.Errors);
 
         // Send the requests concurrently, because several of them block for the whole request timeout.
+        using var http = new HttpClient { BaseAddress = new Uri(last.Host.ClientUrl) };
+        Task<HttpResponseMessage> probing = http.GetAsync("/readyz");
         var leader = new CallOptions(new Grpc.Core.Metadata { { "hasleader", "true" } });
         Task<(int, string)>[] outcomes =
         [
@@ -69,11 +71,10 @@ public sealed class WithoutQuorumTests
         Assert.EndsWith("watch was canceled (etcdserver: no leader)\nError: watch is canceled by the server\n", typed.Error,
             StringComparison.Ordinal);
 
-        using var http = new HttpClient { BaseAddress = new Uri(last.Host.ClientUrl) };
         using HttpResponseMessage health = await http.GetAsync("/health");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n"),
             (health.StatusCode, await health.Content.ReadAsStringAsync()));
-        using HttpResponseMessage ready = await http.GetAsync("/readyz");
+        using HttpResponseMessage ready = await probing;
         Assert.Contains("[-]linearizable_read failed: etcdserver: request timed out\n", await ready.Content.ReadAsStringAsync());
     }
 
