@@ -58,6 +58,35 @@ public sealed class LargeDeletionTests : IDisposable
     }
 
     [Fact]
+    public void Lists_that_share_pages_keep_their_own_events_and_take_no_memory_for_consecutive_ones()
+    {
+        WatchEvent[] events = [.. Enumerable.Range(0, 50_000)
+            .Select(number => new WatchEvent(new Change(BitConverter.GetBytes(number), null, 0), number / 20_000))];
+        EventList[] lists = [.. Enumerable.Range(1, 20).Select(_ => new EventList())];
+        EventPages? pages = null;
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        for (int number = 0; number < events.Length; number++)
+        {
+            for (int list = 0; list < lists.Length; list++)
+            {
+                if (Wants(list, number))
+                {
+                    lists[list].Append(events[number], ref pages);
+                }
+            }
+        }
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 20 * events.Length);
+        Array.ForEach(lists, list => list.RemoveRevision(2));
+        pages!.RemoveRevision(2);
+        Assert.All(lists, (list, index) => Assert.True(list.Select(each => (BitConverter.ToInt32(each.Change.Key), each.Revision))
+            .SequenceEqual(Enumerable.Range(0, 40_000).Where(each => Wants(index, each))
+                .Select(each => (each, each / 20_000L)))));
+
+        static bool Wants(int list, int number) => number / 700 % 20 != list;
+    }
+
+    [Fact]
     public void Nothing_overtakes_a_revision_that_could_not_be_distributed()
     {
         var supervisor = new Supervisor(log: null, TimeProvider.System);

@@ -5,22 +5,23 @@ namespace Quorate.Mvcc.Watching;
 
 /// <summary>Events in the order of their revisions, with their size. All watchers that want all of them share the list.</summary>
 /// <remarks>
-/// One small request can delete any number of keys, on all members at once. So a long list has pages instead of one large array,
-/// and holds such deletions as mere references to their keys, which the index has anyway. Their events are made as they are read.
+/// One small request can delete any number of keys, on all members at once. So a list holds only its first events
+/// itself, and the others as runs in pages that it shares with the lists of other ranges.
 /// </remarks>
 internal sealed class EventList : IReadOnlyList<WatchEvent>
 {
-    private const int PageSize = 1024;
+    private const int MostOwn = 1024;
 
-    private object?[] _firstPage = new object[1];
+    private WatchEvent?[] _own = new WatchEvent[1];
+    private EventPages? _pages;
 
-    /// <summary>An item is an event, or the key of a deletion at the revision of the page's first event.</summary>
-    private List<object?[]>? _laterPages;
+    /// <summary>Where each run of consecutive events begins, in this list and in the pages.</summary>
+    private List<(int Index, int InPages)>? _runs;
 
     public int Count { get; private set; }
 
-    /// <summary>The number of events that the pages have room for.</summary>
-    public int Capacity => _firstPage.Length + (PageSize * (_laterPages?.Count ?? 0));
+    /// <summary>About the number of references that the list takes if its pages are its own.</summary>
+    public int Capacity => Math.Max(_own.Length, Count);
 
     /// <summary>The approximate memory use in bytes, or more.</summary>
     public long Bytes { get; private set; }
@@ -38,9 +39,7 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
         get
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)index, (uint)Count, nameof(index));
-            object?[] page = PageOf(index);
-            object item = page[index % PageSize]!;
-            return item as WatchEvent ?? new WatchEvent(new Change((byte[])item, null, 0), RevisionOf(page));
+            return index < MostOwn ? _own[index]! : _pages![IndexInPages(index)];
         }
     }
 
@@ -53,21 +52,23 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
         }
     }
 
-    public void Append(WatchEvent change)
+    /// <param name="pages">The same variable for all lists that are filled together. It is set when one needs pages.</param>
+    public void Append(WatchEvent change, ref EventPages? pages)
     {
-        if (Count == Capacity && Count < PageSize)
+        if (Count < MostOwn)
         {
-            Array.Resize(ref _firstPage, 2 * Count);
+            Array.Resize(ref _own, Count == _own.Length ? 2 * Count : _own.Length);
+            _own[Count] = change;
         }
-        else if (Count == Capacity)
+        else
         {
-            (_laterPages ??= []).Add(new object[PageSize]);
+            int inPages = (_pages = pages ??= new EventPages()).Add(change);
+            if ((_runs ??= []) is not [.., var run] || run.InPages + Count - run.Index != inPages)
+            {
+                _runs.Add((Count, inPages));
+            }
         }
 
-        object?[] page = PageOf(Count);
-        int place = Count % PageSize;
-        bool isKeyEnough = page != _firstPage && place > 0 && change.Change.IsDelete && change.Revision == RevisionOf(page);
-        page[place] = isKeyEnough ? change.Change.Key : change;
         (Count, Bytes) = (Count + 1, Bytes + change.Size);
     }
 
@@ -77,8 +78,10 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
         while (Count > 0 && this[^1] is var last && last.Revision == revision)
         {
             (Count, Bytes) = (Count - 1, Bytes - last.Size);
-            PageOf(Count)[Count % PageSize] = null;
         }
+
+        _own.AsSpan(Math.Min(Count, _own.Length)).Clear();
+        _runs?.RemoveAll(run => run.Index >= Count);
     }
 
     public IEnumerator<WatchEvent> GetEnumerator()
@@ -91,7 +94,10 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private static long RevisionOf(object?[] page) => ((WatchEvent)page[0]!).Revision;
-
-    private object?[] PageOf(int index) => index < PageSize ? _firstPage : _laterPages![(index / PageSize) - 1];
+    private int IndexInPages(int index)
+    {
+        // No run equals the probe, so the search gives the run after the wanted one.
+        (int first, int inPages) = _runs![~_runs.BinarySearch((index, int.MaxValue)) - 1];
+        return inPages + index - first;
+    }
 }

@@ -148,6 +148,7 @@ internal sealed class HistoryPart : IDisposable
     private (long Size, long Sent) Collect(BackendView store, long room)
     {
         var found = new List<Interest>();
+        EventPages? pages = null;
         long last = 0, bytes = 0, size = 0, earlierSize = 0;
         int revisions = 0, rows = 0;
         Through = _last;
@@ -187,7 +188,7 @@ internal sealed class HistoryPart : IDisposable
                 {
                     made ??= new WatchEvent(
                         new Change(parts.Key.ToArray(), isTombstone ? null : row.ToArray(), parts.Created), main);
-                    interest.Events.Append(made);
+                    interest.Events.Append(made, ref pages);
                     bytes += (long)made.Size * interest.Watchers.Count;
                 }
             }
@@ -204,6 +205,7 @@ internal sealed class HistoryPart : IDisposable
             interest.Events.RemoveRevision(last);
         }
 
+        pages?.RemoveRevision(last);
         Through = last - 1;
         return (earlierSize > 0 ? earlierSize : size, bytes);
     }

@@ -329,6 +329,7 @@ public sealed class WatchHub
     private void Distribute(long revision, IReadOnlyList<Change> changes, List<WatchFeed> idle)
     {
         Dictionary<WatchGroup, EventList>? several = null;
+        EventPages? pages = null;
         for (int index = 0; index < changes.Count; index++)
         {
             WatchEvent? made = null;
@@ -342,7 +343,7 @@ public sealed class WatchHub
                     several?.Add(first, events);
                 }
 
-                events.Append(made ??= new WatchEvent(changes[index], revision));
+                events.Append(made ??= new WatchEvent(changes[index], revision), ref pages);
                 if (several is null)
                 {
                     Post(first, events, idle);

@@ -72,12 +72,13 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
         }
 
         EventList? selected = null;
+        EventPages? pages = null;
         for (int index = 0; index < events.Count; index++)
         {
             WatchEvent change = events[index];
             if (change.Revision >= next && Wants(change.Change.Key, change.Change.IsDelete))
             {
-                (selected ??= new()).Append(change);
+                (selected ??= new()).Append(change, ref pages);
             }
         }
 
