@@ -25,10 +25,12 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     private const long WarningMilliseconds = 60_000;
     private const long CollectionMilliseconds = 5000;
 
-    private static readonly TimeSpan s_slowPace = TimeSpan.FromMilliseconds(100);
+    /// <summary>While the heap is short, the number of connections grows by <see cref="AcceptsInARow"/> in this time.</summary>
+    private const long SlowMilliseconds = 1000;
 
     private long _open;
     private long _accepts;
+    private long _openAtPause;
     private long _nextWarning;
     private long _nextCollection;
 
@@ -63,13 +65,7 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
         await PaceAsync(cancellation).ConfigureAwait(false);
         while (Open >= Most)
         {
-            if (Environment.TickCount64 >= _nextWarning)
-            {
-                _nextWarning = Environment.TickCount64 + WarningMilliseconds;
-                log.Warn("the connection limit is reached; new connections wait", ("listener", kind), ("limit", Most),
-                    ("remedy", "look for a client that leaks connections, or raise the limits of memory and open files"));
-            }
-
+            Warn("the connection limit is reached; new connections wait");
             await Task.Delay(Pause, cancellation).ConfigureAwait(false);
         }
     }
@@ -91,20 +87,43 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// </summary>
     private async Task PaceAsync(CancellationToken cancellation)
     {
-        if (Open >= Least && ProcessMemory.IsShort)
+        if (++_accepts % AcceptsInARow != 0)
         {
+            return;
+        }
+
+        // Let the new connections take their memory before the next ones are judged by it.
+        await Task.Yield();
+
+        // Connections that close again at once, such as probes, need no pause.
+        long end = Environment.TickCount64 + SlowMilliseconds;
+        while (Open > Math.Max(Least, _openAtPause) && ProcessMemory.IsShort)
+        {
+            if (Environment.TickCount64 >= end)
+            {
+                Warn("memory is short; new connections are accepted slowly");
+                break;
+            }
+
             if (Environment.TickCount64 >= _nextCollection)
             {
                 _nextCollection = Environment.TickCount64 + CollectionMilliseconds;
                 GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             }
 
-            await Task.Delay(s_slowPace, cancellation).ConfigureAwait(false);
+            await Task.Delay(Pause, cancellation).ConfigureAwait(false);
         }
-        else if (++_accepts % AcceptsInARow == 0)
+
+        _openAtPause = Open;
+    }
+
+    private void Warn(string message)
+    {
+        if (Environment.TickCount64 >= _nextWarning)
         {
-            // Let the new connections take their memory before the next ones are judged by it.
-            await Task.Yield();
+            _nextWarning = Environment.TickCount64 + WarningMilliseconds;
+            log.Warn(message, ("listener", kind), ("limit", Most),
+                ("remedy", "look for a client that leaks connections, or raise the limits of memory and open files"));
         }
     }
 }
