@@ -8,7 +8,8 @@ internal static class GoRows
     /// <summary>May read and write the keys of the common rows, and no others.</summary>
     public const string User = "bench";
 
-    private const string Login = $"-user={User}:{Users.Password}";
+    public const string Login = $"-user={User}:{Users.Password}";
+
     private const string Range = "-operation=range";
 
     /// <summary>For a load that something other than time ends.</summary>
@@ -73,19 +74,25 @@ internal static class GoRows
     /// <summary>Returns once the load has connected and logged in.</summary>
     private static Process Start(ServerUnderTest server, TimeSpan duration, string[] flags)
     {
-        string program = Environment.GetEnvironmentVariable("QUORATE_GO_LOAD")
-            ?? throw new IOException("run the go-* rows through bench/side-by-side, or set QUORATE_GO_LOAD");
-        string[] arguments =
-        [
-            $"-endpoints={string.Join(',', server.Addresses.Select(address => Tls.Url(address, 2379)))}",
-            $"-duration={duration.TotalMilliseconds:F0}ms", .. Tls.Current is null ? [] : Tls.ClientFlags(server.DirectoryOf(0)),
-            .. flags,
-        ];
-        Process load = Process.Start(new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true })!;
+        Process load = Launch(server, [$"-duration={duration.TotalMilliseconds:F0}ms", .. flags]);
         ReadLine(load);
         return load;
     }
 
-    private static string ReadLine(Process load) =>
+    public static Process Launch(ServerUnderTest server, string[] flags)
+    {
+        string program = Environment.GetEnvironmentVariable("QUORATE_GO_LOAD")
+            ?? throw new IOException("run this row through bench/side-by-side, or set QUORATE_GO_LOAD");
+        string[] arguments =
+        [
+            $"-endpoints={string.Join(',', server.Addresses.Select(address => Tls.Url(address, 2379)))}",
+            .. Tls.Current is null ? [] : Tls.ClientFlags(server.DirectoryOf(0)),
+            .. flags,
+        ];
+        var start = new ProcessStartInfo(program, arguments) { RedirectStandardInput = true, RedirectStandardOutput = true };
+        return Process.Start(start)!;
+    }
+
+    public static string ReadLine(Process load) =>
         load.StandardOutput.ReadLine() ?? throw new IOException($"{load.StartInfo.FileName} has failed");
 }

@@ -23,7 +23,7 @@ string? chart = args is ["--chart", string file, ..] ? file : null;
 args = chart is null ? args : args[2..];
 Row[] known =
 [
-    .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All,
+    .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
     .. ObservingRows.All, .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart")
@@ -58,6 +58,7 @@ if (args[0] == "--large")
 
 string[] names = args.Length > 4 ? args[4].Split(',') : defaults;
 Dictionary<string, IEnumerable<Row>> families = new() { ["tenants"] = TenantRows.All, ["go"] = GoRows.All };
+families["fleet"] = FleetRows.Main;
 names = [.. names.SelectMany(name => families.GetValueOrDefault(name)?.Select(row => row.Name) ?? [name])];
 if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != name)) is { } unknown)
 {
@@ -65,7 +66,7 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m", .. GoRows.All.Select(row => row.Name)];
+string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m", .. GoRows.All.Concat(FleetRows.All).Select(row => row.Name)];
 Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains("all") && !onlyByName.Contains(row.Name)))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")

@@ -78,8 +78,8 @@ public sealed partial class ServerUnderTest : IDisposable
             "--listen-peer-urls", Tls.Url(address, 2380), "--initial-advertise-peer-urls", Tls.Url(address, 2380),
             .. clusterFlags, "--quota-backend-bytes", $"{200L << 30}",
             "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log",
-            .. _flags.Select(flag => flag.Replace(OwnDirectory, DirectoryOf(index), StringComparison.Ordinal)),
             .. Tls.Current?.MemberFlags(DirectoryOf(index), address) ?? [],
+            .. _flags.Select(flag => flag.Replace(OwnDirectory, DirectoryOf(index), StringComparison.Ordinal)),
         ])
         {
             RedirectStandardError = true,
@@ -152,6 +152,13 @@ public sealed partial class ServerUnderTest : IDisposable
         // This fails only if the process has ended already.
         _ = kill(_processes[member].Id, signal);
         _processes[member].WaitForExit();
+    }
+
+    /// <summary>Starts a member that has ended, without waiting for it.</summary>
+    public Process StartAgain(int member)
+    {
+        _processes[member].Dispose();
+        return _processes[member] = StartMember(Addresses, member, "existing");
     }
 
     public StatusResponse Status() => StatusResponse.Parser.ParseFrom(Ask(Requests.Status, new StatusRequest()));

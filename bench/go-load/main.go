@@ -2,6 +2,7 @@
 //
 // It prints "ready" once it has connected and logged in, and "done ERRORS" after the load, so that the caller can measure the
 // members in between. The latency of each successful call follows, in milliseconds, one per line.
+// The fleet rows have a dialogue of their own; see runFleet.
 package main
 
 import (
@@ -29,7 +30,7 @@ var (
 	certFile    = flag.String("cert", "", "client certificate file")
 	keyFile     = flag.String("key", "", "client key file")
 	user        = flag.String("user", "", "NAME:PASSWORD to log in with")
-	operation   = flag.String("operation", "put", "put, range, list or connect")
+	operation   = flag.String("operation", "put", "put, range, list, connect or fleet")
 	connections = flag.Int("connections", 12, "connections, spread over the endpoints")
 	callers     = flag.Int("callers", 240, "concurrent callers, spread over the connections")
 	prefix      = flag.String("prefix", "bench/", "prefix of the keys")
@@ -50,8 +51,13 @@ type call func(ctx context.Context, to connection, key string) error
 
 func main() {
 	flag.Parse()
-	send := callOf(*operation)
 	urls := strings.Split(*endpoints, ",")
+	if *operation == "fleet" {
+		runFleet(urls)
+		return
+	}
+
+	send := callOf(*operation)
 	pool := make([]connection, *connections)
 	for i := range pool {
 		var err error
