@@ -27,6 +27,19 @@ public sealed partial class AuthStore
         return Convert.ToBase64String(Encoding.ASCII.GetBytes(BCrypt.Net.BCrypt.HashPassword(password, _options.BcryptCost)));
     }
 
+    /// <summary>
+    /// The same for a user's new password. If the password and the cost are unchanged, so is the hash, and watches continue.
+    /// </summary>
+    internal string HashPassword(string name, string password)
+    {
+        ByteString stored = View.Users.GetValueOrDefault(name)?.Password ?? ByteString.Empty;
+        string hash = stored.ToStringUtf8();
+        bool hasSameCost = hash.Length == UnmatchableHash.Length && hash[3..7] == UnmatchableHash[3..7];
+        return hasSameCost && Encoding.UTF8.GetByteCount(password) <= MaxPasswordBytes && Matches(password, hash)
+            ? stored.ToBase64()
+            : HashPassword(password);
+    }
+
     /// <summary>Checks a password, and returns the auth revision at which it was correct. This is slow on purpose.</summary>
     public ulong CheckPassword(string name, string password) => CheckPassword(name, password, null).Revision;
 
@@ -38,6 +51,23 @@ public sealed partial class AuthStore
     public VerifiedPassword CheckPassword(string name, string password, VerifiedPassword? before)
     {
         AuthView view = View;
+        string hash = HashToMatch(view, name);
+        return hash == before?.Hash || Matches(password, hash)
+            ? new VerifiedPassword(view.Revision, hash)
+            : throw EtcdErrors.AuthenticationFailed;
+    }
+
+    /// <summary>Checks the password of a login, and returns the auth revision at which it was correct.</summary>
+    internal async Task<ulong> CheckPasswordAsync(string name, string password, CancellationToken cancellation)
+    {
+        AuthView view = View;
+        return await _verifier.VerifyAsync(name, password, HashToMatch(view, name), cancellation).ConfigureAwait(false)
+            ? view.Revision
+            : throw EtcdErrors.AuthenticationFailed;
+    }
+
+    private string HashToMatch(AuthView view, string name)
+    {
         if (!view.IsEnabled)
         {
             throw EtcdErrors.AuthNotEnabled;
@@ -49,16 +79,9 @@ public sealed partial class AuthStore
             throw new AuthException(NoPasswordUser);
         }
 
-        string hash = user?.Password.ToStringUtf8() ?? "";
-        if (hash.Length > 0 && hash == before?.Hash)
-        {
-            return before with { Revision = view.Revision };
-        }
-
         // Users without a password and unknown users must take the same time as others. Otherwise the time would reveal which
         // users exist.
-        bool matches = Matches(password, hash.Length > 0 ? hash : UnmatchableHash);
-        return matches && hash.Length > 0 ? new VerifiedPassword(view.Revision, hash) : throw EtcdErrors.AuthenticationFailed;
+        return user is { Password.IsEmpty: false } ? user.Password.ToStringUtf8() : UnmatchableHash;
     }
 
     /// <summary>A string in the format of a hash that matches no password, with the configured cost.</summary>
@@ -121,8 +144,10 @@ public sealed partial class AuthStore
             string counted = bytes.Length > MaxPasswordBytes ? Encoding.UTF8.GetString(bytes, 0, MaxPasswordBytes) : password;
             return hash.Length > 0 && BCrypt.Net.BCrypt.Verify(counted, hash);
         }
-        catch (BCrypt.Net.SaltParseException)
+        catch (Exception error) when (error is BCrypt.Net.SaltParseException or ArgumentException or FormatException
+            or IndexOutOfRangeException)
         {
+            // Clients can store any bytes as a hash.
             return false;
         }
     }

@@ -20,6 +20,7 @@ public sealed partial class AuthStore
 
     private readonly AuthOptions _options;
     private readonly ITokens _tokens;
+    private readonly PasswordVerifier _verifier;
     private Backend _backend;
     private AuthView _view;
 
@@ -27,6 +28,7 @@ public sealed partial class AuthStore
     {
         _backend = backend;
         _options = options;
+        _verifier = new PasswordVerifier(time, Matches);
         _tokens = options.Token.Split(',')[0] switch
         {
             "simple" => new SimpleTokens(time, options.SimpleTokenTtl),

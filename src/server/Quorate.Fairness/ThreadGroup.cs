@@ -15,9 +15,6 @@ internal sealed class ThreadGroup(string name, int most, int kept)
     private int _threads;
     private int _busy;
 
-    /// <summary>Runs on each new thread before its first work.</summary>
-    public Action? Initialize { get; init; }
-
     /// <summary>Starts a thread. Tests replace it to imitate a shortage.</summary>
     public Action<Thread> StartThread { get; init; } = thread => thread.UnsafeStart();
 
@@ -84,8 +81,6 @@ internal sealed class ThreadGroup(string name, int most, int kept)
 
     private void Work()
     {
-        Initialize?.Invoke();
-
         // As on the thread pool, work must not see the async-local values of the work before it.
         ExecutionContext clean = ExecutionContext.Capture()!;
         while (RunNext(clean))

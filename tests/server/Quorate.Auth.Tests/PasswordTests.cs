@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
@@ -54,6 +55,29 @@ public sealed class PasswordTests
 
         Assert.Equal(stored is null, error is AuthException);
         Assert.Equal(stored ?? "old", store.View.Users["u"].Password.ToStringUtf8());
+    }
+
+    [Theory]
+    [InlineData("old", 4, true)]
+    [InlineData("new", 4, false)]
+    [InlineData("old", 5, false)]
+    public void A_hash_is_kept_if_the_password_and_the_cost_are_unchanged(string password, int oldCost, bool isKept)
+    {
+        AuthStore store = TestStore.Create();
+        string old = ByteString.CopyFromUtf8(BCrypt.Net.BCrypt.HashPassword("old", oldCost)).ToBase64();
+        store.UserAdd(new AuthUserAddRequest { Name = "u", HashedPassword = old });
+
+        Assert.Equal(isKept, store.HashPassword("u", password) == old);
+    }
+
+    [Fact]
+    public void A_malformed_hash_can_be_replaced()
+    {
+        AuthStore store = TestStore.Create();
+        string malformed = ByteString.CopyFromUtf8("$2a$04$".PadRight(60, '!')).ToBase64();
+        store.UserAdd(new AuthUserAddRequest { Name = "u", HashedPassword = malformed });
+
+        Assert.True(BCrypt.Net.BCrypt.Verify("new", ByteString.FromBase64(store.HashPassword("u", "new")).ToStringUtf8()));
     }
 
     [Fact]

@@ -1,5 +1,6 @@
 namespace Quorate.Auth.Tests;
 
+[Collection(nameof(PasswordWork))]
 public sealed class PasswordWorkTests
 {
     [Fact]
@@ -31,6 +32,10 @@ public sealed class PasswordWorkTests
         Assert.Equal(Enumerable.Range(0, most + 3), await Task.WhenAll(work));
         Assert.Equal(most, seen);
     }
+
+    [Fact]
+    public async Task Hashing_does_not_yield_to_other_programs() => Assert.Equal(ThreadPriority.Normal,
+        await PasswordWork.RunAsync(() => Thread.CurrentThread.Priority, CancellationToken.None));
 
     /// <summary>
     /// The password of an unknown user is checked against a dummy hash. If that hash were malformed, bcrypt would fail at once,

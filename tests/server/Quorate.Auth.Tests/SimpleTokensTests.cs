@@ -16,6 +16,19 @@ public sealed class SimpleTokensTests
         Assert.Equal(isValid, tokens.Resolve(token, 1) is not null);
     }
 
+    [Fact]
+    public void Expired_tokens_are_swept_by_time_and_not_by_each_login()
+    {
+        var clock = new Clocks();
+        var tokens = new SimpleTokens(clock, TimeSpan.FromSeconds(300));
+        foreach ((int second, int count) in new[] { (0, 1), (299, 2), (301, 3), (400, 3) })
+        {
+            clock.Monotonic = second;
+            tokens.Assign("user", tokens.NewPrefix(), 1, 1);
+            Assert.Equal(count, tokens.Count);
+        }
+    }
+
     /// <summary>Both count seconds.</summary>
     private sealed class Clocks : TimeProvider
     {

@@ -14,6 +14,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
     private const int PrefixLength = 16;
 
     private readonly ConcurrentDictionary<string, Entry> _tokens = new();
+    private long _sweptAt = time.GetTimestamp();
+
+    /// <summary>Includes expired tokens that are not deleted yet.</summary>
+    public int Count => _tokens.Count;
 
     public string NewPrefix() => RandomNumberGenerator.GetString(Letters, PrefixLength);
 
@@ -65,9 +69,16 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
 
     public void ForgetAll() => _tokens.Clear();
 
+    /// <summary>Only frees memory, so a few times per lifetime is enough.</summary>
     private void Sweep()
     {
         long now = time.GetTimestamp();
+        if (time.GetElapsedTime(_sweptAt, now) < ttl / 4)
+        {
+            return;
+        }
+
+        _sweptAt = now;
         foreach ((string token, Entry entry) in _tokens)
         {
             if (time.GetElapsedTime(entry.LastUse, now) > ttl)

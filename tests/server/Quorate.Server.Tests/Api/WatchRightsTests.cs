@@ -11,6 +11,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
 {
     private const string Denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
 
+    private readonly Dictionary<string, string> _passwords = new() { ["root"] = "p", ["u"] = "p" };
     private TestServer _server = null!;
     private Protocol.Auth.AuthClient _auth = null!;
     private global::Grpc.Core.Metadata _root = [];
@@ -72,7 +73,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> old = await WatchAsync(LogIn(user), "a");
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> others = await WatchAsync(LogIn(other), "a");
 
-        _auth.UserChangePassword(new AuthUserChangePasswordRequest { Name = user, Password = "p" }, _root);
+        _auth.UserChangePassword(new AuthUserChangePasswordRequest { Name = user, Password = _passwords[user] = "q" }, _root);
 
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => NextAsync(old).WaitAsync(TimeSpan.FromSeconds(20)));
         Assert.Equal(StatusCode.Unavailable, error.StatusCode);
@@ -82,6 +83,23 @@ public sealed class WatchRightsTests : IAsyncLifetime
         _server.Keys.Put(new PutRequest { Key = Bytes("a") }, LogIn("root"));
         Assert.Equal((0, false, ""), await NextAsync(renewed));
         Assert.Equal((0, false, ""), await NextAsync(others));
+    }
+
+    [Fact]
+    public async Task The_same_password_and_grants_again_keep_watches()
+    {
+        Enable();
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> users = await WatchAsync(LogIn("u"), "a", "b");
+
+        _auth.UserChangePassword(new AuthUserChangePasswordRequest { Name = "u", Password = "p" }, _root);
+        _auth.UserGrantRole(new AuthUserGrantRoleRequest { User = "u", Role = "a" }, _root);
+        _auth.RoleGrantPermission(new AuthRoleGrantPermissionRequest { Name = "a", Perm = new() { Key = Bytes("a") } }, _root);
+
+        // This cancellation shows that the stream has been reviewed.
+        _auth.UserRevokeRole(new AuthUserRevokeRoleRequest { Name = "u", Role = "b" }, _root);
+        Assert.Equal((1, true, Denied), await NextAsync(users));
+        _server.Keys.Put(new PutRequest { Key = Bytes("a") }, _root);
+        Assert.Equal((0, false, ""), await NextAsync(users));
     }
 
     [Fact]
@@ -107,7 +125,7 @@ public sealed class WatchRightsTests : IAsyncLifetime
     }
 
     private global::Grpc.Core.Metadata LogIn(string user) =>
-        With("token", _auth.Authenticate(new AuthenticateRequest { Name = user, Password = "p" }).Token);
+        With("token", _auth.Authenticate(new AuthenticateRequest { Name = user, Password = _passwords[user] }).Token);
 
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> WatchAsync(
         global::Grpc.Core.Metadata caller, params string[] keys)

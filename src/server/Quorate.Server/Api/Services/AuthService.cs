@@ -28,14 +28,11 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
         services.CheckCall(context);
-        VerifiedPassword? verified = null;
         for (int login = 0; login < MaxLogins; login++)
         {
             await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-            VerifiedPassword? before = verified;
-            verified = await PasswordWork.RunAsync(
-                () => services.Member.Auth.CheckPassword(request.Name, request.Password, before),
-                context.CancellationToken).ConfigureAwait(false);
+            ulong revision = await services.Member.Auth
+                .CheckPasswordAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
             (context as ClientCall)?.Caller = ServiceContext.OriginOf(context).As(request.Name);
             var logged = new InternalAuthenticateRequest
             {
@@ -45,7 +42,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             var response = (AuthenticateResponse)await services.Member
                 .ProposeAsync(new InternalRaftRequest { Authenticate = logged }, context as ICall, context.CancellationToken)
                 .ConfigureAwait(false);
-            if (verified.Revision == services.Member.Auth.Revision)
+            if (revision == services.Member.Auth.Revision)
             {
                 services.Fill(response.Header);
                 return response;
@@ -64,7 +61,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         if (logged.Options?.NoPassword != true && LogsHashes)
         {
             await CheckAsync(new InternalRaftRequest { AuthUserAdd = request }, context).ConfigureAwait(false);
-            logged.HashedPassword = await HashAsync(request.Password, context).ConfigureAwait(false);
+            logged.HashedPassword = await PasswordWork.RunAsync(() => services.Member.Auth.HashPassword(request.Password),
+                context.CancellationToken).ConfigureAwait(false);
             logged.Password = "";
         }
 
@@ -92,7 +90,9 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         if (logged.Password.Length > 0 && LogsHashes)
         {
             await CheckAsync(new InternalRaftRequest { AuthUserChangePassword = request }, context).ConfigureAwait(false);
-            logged.HashedPassword = await HashAsync(request.Password, context).ConfigureAwait(false);
+            logged.HashedPassword = await PasswordWork.RunAsync(
+                () => services.Member.Auth.HashPassword(request.Name, request.Password),
+                context.CancellationToken).ConfigureAwait(false);
             logged.Password = "";
         }
 
@@ -159,9 +159,6 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             throw EtcdErrors.NotCapable;
         }
     }
-
-    private Task<string> HashAsync(string password, ServerCallContext context) =>
-        PasswordWork.RunAsync(() => services.Member.Auth.HashPassword(password), context.CancellationToken);
 
     private async Task<T> ProposeAsync<T>(InternalRaftRequest request, ServerCallContext context,
         Func<T, ResponseHeader> headerOf)

@@ -1,0 +1,157 @@
+using System.Buffers.Binary;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+
+namespace Quorate.Auth;
+
+/// <summary>
+/// Verifies the passwords of logins, and remembers a success for a while, so that a fleet with one password pays for one hash.
+/// A failure is never remembered or shared. SECURITY.md describes the trade-off. It is thread-safe.
+/// </summary>
+/// <param name="matches">The slow comparison of a password with a hash.</param>
+internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, bool> matches)
+{
+    /// <summary>
+    /// How many different passwords may be compared with a remembered or a pending one before they are hashed. A caller who gets
+    /// no quick response knows that the guess was wrong, and could otherwise cancel it and guess at the speed of the network.
+    /// </summary>
+    public const int MaxUnhashed = 1024;
+
+    /// <summary>Counts from the hash. Logins do not extend it.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(5);
+
+    private readonly Lock _lock = new();
+    private readonly Lazy<byte[]> _key = new(() => RandomNumberGenerator.GetBytes(32));
+    private readonly Dictionary<string, Success> _successes = [];
+    private readonly Dictionary<UInt128, Line> _lines = [];
+
+    public async Task<bool> VerifyAsync(string user, string password, string hash, CancellationToken cancellation)
+    {
+        UInt128 digest = DigestOf(user, password, hash);
+        Line? line = null;
+        lock (_lock)
+        {
+            Success? success = _successes.GetValueOrDefault(user);
+            if (success is not { Unhashed.Count: >= MaxUnhashed })
+            {
+                if (success?.Digest == digest)
+                {
+                    return true;
+                }
+
+                success?.Unhashed.Add(digest);
+                line = Join(digest);
+            }
+        }
+
+        if (line is null)
+        {
+            return await PasswordWork.RunAsync(Verify, cancellation).ConfigureAwait(false);
+        }
+
+        bool hasTurn = false;
+        try
+        {
+            await line.Turn.WaitAsync(cancellation).ConfigureAwait(false);
+            hasTurn = true;
+            return line.IsCorrect = line.IsCorrect || await PasswordWork.RunAsync(Verify, cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            Leave(digest, line, hasTurn);
+        }
+
+        bool Verify() => IsRemembered(user, digest) || Record(user, digest, matches(password, hash));
+    }
+
+    /// <summary>It includes the name, or unknown users would share a line, and the delay would reveal them.</summary>
+    private UInt128 DigestOf(string user, string password, string hash)
+    {
+        using var hmac = IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Value);
+        foreach (string part in (ReadOnlySpan<string>)[user, password, hash])
+        {
+            hmac.AppendData(BitConverter.GetBytes(part.Length));
+            hmac.AppendData(MemoryMarshal.AsBytes(part.AsSpan()));
+        }
+
+        return BinaryPrimitives.ReadUInt128LittleEndian(hmac.GetHashAndReset());
+    }
+
+    private Line? Join(UInt128 digest)
+    {
+        if (_lines.Count >= MaxUnhashed)
+        {
+            return null;
+        }
+
+        Line line = CollectionsMarshal.GetValueRefOrAddDefault(_lines, digest, out _) ??= new Line();
+        line.Logins++;
+        return line;
+    }
+
+    private void Leave(UInt128 digest, Line line, bool hasTurn)
+    {
+        lock (_lock)
+        {
+            if (--line.Logins == 0)
+            {
+                _lines.Remove(digest);
+            }
+        }
+
+        if (hasTurn)
+        {
+            line.Turn.Release();
+        }
+    }
+
+    private bool IsRemembered(string user, UInt128 digest)
+    {
+        lock (_lock)
+        {
+            return _successes.GetValueOrDefault(user)?.Digest == digest;
+        }
+    }
+
+    private bool Record(string user, UInt128 digest, bool isCorrect)
+    {
+        lock (_lock)
+        {
+            Success? before = _successes.GetValueOrDefault(user);
+            before?.Unhashed.Remove(digest);
+            if (isCorrect)
+            {
+                ITimer expiry = time.CreateTimer(_ => Forget(user), null, Lifetime, Timeout.InfiniteTimeSpan);
+                _successes[user] = new Success(digest, expiry, []);
+                before?.Expiry.Dispose();
+            }
+
+            return isCorrect;
+        }
+    }
+
+    private void Forget(string user)
+    {
+        lock (_lock)
+        {
+            _successes.Remove(user, out Success? success);
+            success?.Expiry.Dispose();
+        }
+    }
+
+    /// <param name="Unhashed">The other passwords that were tried, and are still waiting or were cancelled.</param>
+    private sealed record Success(UInt128 Digest, ITimer Expiry, HashSet<UInt128> Unhashed);
+
+    /// <summary>
+    /// The pending logins with the same user and password. They take turns, so they share a success, and a fleet with an outdated
+    /// password takes only one place in the queue for hashing.
+    /// </summary>
+    private sealed class Line
+    {
+        public SemaphoreSlim Turn { get; } = new(1, 1);
+
+        public int Logins { get; set; }
+
+        public bool IsCorrect { get; set; }
+    }
+}
