@@ -69,7 +69,7 @@ public sealed partial class Keyspace
         history.Add(new Revision(main, _sub, true), 0, 0);
         Index.CountLive(history, -1);
         _sub++;
-        _changes.Add(new Change(history.Key, null, 0));
+        _changes.Add(history.Key);
         if (_leases.LeaseOf(history.Key) != 0)
         {
             _leases.Attach(history.Key, 0);

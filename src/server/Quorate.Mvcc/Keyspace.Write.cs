@@ -19,7 +19,9 @@ public sealed partial class Keyspace
     private const int KeptChanges = 4096;
 
     private readonly List<NotedRead> _reads = [];
-    private readonly List<Change> _changes = [];
+
+    /// <summary>The items of the next <see cref="ChangeList"/>.</summary>
+    private readonly List<object> _changes = [];
 
     /// <summary>The number of changes so far in the revision that is being written.</summary>
     private int _sub;
@@ -78,7 +80,7 @@ public sealed partial class Keyspace
         long revision = NextRevision;
         Index.Publish(revision);
         _state.Revision = revision;
-        Change[] changes = [.. _changes];
+        var changes = new ChangeList([.. _changes]);
         _changes.Clear();
         _changes.Capacity = Math.Min(_changes.Capacity, KeptChanges);
         Changed?.Invoke(revision, changes);

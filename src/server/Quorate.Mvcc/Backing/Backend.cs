@@ -439,9 +439,11 @@ public sealed partial class Backend : IDisposable
         // New revisions always go to the end of the bucket, so its pages can be filled almost completely.
         rows.FillPercent = 0.9;
         int left = batch.RowCount;
+        byte[] keys = new byte[left * (long)RevisionKey.TombstoneLength];
         foreach (Batch.PendingRow row in batch.Rows)
         {
-            rows.Put(row.Key, batch.ValueOf(row), --left);
+            int offset = --left * RevisionKey.TombstoneLength;
+            rows.Put(RevisionKey.Encode(keys, offset, row.Main, row.Sub, row.IsTombstone), batch.ValueOf(row), left);
         }
 
         foreach ((byte[] bucket, byte[] key, byte[]? value) in batch.Changes)

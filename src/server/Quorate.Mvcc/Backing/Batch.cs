@@ -1,5 +1,3 @@
-using Quorate.Storage.Schema;
-
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>
@@ -53,7 +51,7 @@ internal sealed class Batch
     {
         RowBytes += value.Length;
         (int chunk, int offset) = value.Length > MaxCopied ? (Add(ref _chunks, ref _chunkCount, value), 0) : Copy(value);
-        Add(ref _rows, ref _rowCount, new PendingRow(main, (int)sub, isTombstone, chunk, offset, value.Length));
+        Add(ref _rows, ref _rowCount, new PendingRow(main, (int)sub, chunk, value.Length, (ushort)offset, isTombstone));
     }
 
     public ArraySegment<byte> ValueOf(in PendingRow row) => new(Volatile.Read(ref _chunks)[row.Chunk], row.Offset, row.Length);
@@ -130,8 +128,6 @@ internal sealed class Batch
         return (_openChunk, _openUsed - value.Length);
     }
 
-    public readonly record struct PendingRow(long Main, int Sub, bool IsTombstone, int Chunk, int Offset, int Length)
-    {
-        public byte[] Key => RevisionKey.Encode(Main, Sub, IsTombstone);
-    }
+    /// <param name="Offset">Below <see cref="ChunkSize"/>.</param>
+    public readonly record struct PendingRow(long Main, int Sub, int Chunk, int Length, ushort Offset, bool IsTombstone);
 }

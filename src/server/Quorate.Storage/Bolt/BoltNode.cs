@@ -81,7 +81,9 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
     public unsafe struct Item
     {
         private readonly byte[]? _keyArray;
-        private readonly byte* _keyPointer;
+
+        /// <summary>The offset of the key in its array; without an array, its address.</summary>
+        private readonly nint _keyPlace;
         private readonly int _keyLength;
         private byte[]? _valueArray;
         private byte* _valuePointer;
@@ -89,15 +91,16 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
         private int _valueLength;
 
         public Item(byte[] key)
+            : this(new ArraySegment<byte>(key))
         {
-            _keyArray = key;
-            _keyLength = key.Length;
         }
+
+        public Item(ArraySegment<byte> key) => (_keyArray, _keyPlace, _keyLength) = (key.Array, key.Offset, key.Count);
 
         /// <param name="key">Bytes in the memory mapping. They are not copied.</param>
         public Item(ReadOnlySpan<byte> key)
         {
-            _keyPointer = (byte*)System.Runtime.CompilerServices.Unsafe.AsPointer(ref MemoryMarshal.GetReference(key));
+            _keyPlace = (nint)System.Runtime.CompilerServices.Unsafe.AsPointer(ref MemoryMarshal.GetReference(key));
             _keyLength = key.Length;
         }
 
@@ -108,8 +111,8 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
         public BoltNode? Child { get; set; }
 
         public readonly ReadOnlySpan<byte> Key => _keyArray is not null
-            ? _keyArray
-            : new ReadOnlySpan<byte>(_keyPointer, _keyLength);
+            ? _keyArray.AsSpan((int)_keyPlace, _keyLength)
+            : new ReadOnlySpan<byte>((byte*)_keyPlace, _keyLength);
 
         public readonly ReadOnlySpan<byte> Value => _valueArray is not null
             ? _valueArray.AsSpan(_valueOffset, _valueLength)

@@ -29,11 +29,13 @@ public sealed class BoltWriteBucket
     public void Put(byte[] key, byte[] value) => Put(key, value, following: 0);
 
     /// <param name="following">The number of keys that will be put right after this one, so that room is made only once.</param>
-    public void Put(byte[] key, ArraySegment<byte> value, int following)
+    public void Put(byte[] key, ArraySegment<byte> value, int following) => Put(new ArraySegment<byte>(key), value, following);
+
+    internal void Put(ArraySegment<byte> key, ArraySegment<byte> value, int following)
     {
-        if (key.Length is 0 or > MaxKeySize)
+        if (key.Count is 0 or > MaxKeySize)
         {
-            throw new ArgumentException(key.Length == 0 ? "key required" : "key too large", nameof(key));
+            throw new ArgumentException(key.Count == 0 ? "key required" : "key too large", nameof(key));
         }
 
         BoltNode leaf = LeafOf(key);
