@@ -79,12 +79,13 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     }
 
     /// <summary>Passes all rows to a function in order, from a main revision on, until it returns false.</summary>
-    public void VisitRows(long from, RowVisitor visit)
+    /// <param name="fromSub">The first sub-revision of that main revision.</param>
+    public void VisitRows(long from, RowVisitor visit, long fromSub = 0)
     {
         if (_rows is not null)
         {
             Span<byte> first = stackalloc byte[RevisionKey.Length];
-            RevisionKey.Write(first, from, 0);
+            RevisionKey.Write(first, from, fromSub);
             BoltCursor cursor = _rows.Cursor();
             for (bool more = cursor.Seek(first); more; more = cursor.Next())
             {
@@ -96,9 +97,9 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
             }
         }
 
-        if (committing is null || Visit(committing, from, visit))
+        if (committing is null || Visit(committing, from, fromSub, visit))
         {
-            Visit(current, from, visit);
+            Visit(current, from, fromSub, visit);
         }
     }
 
@@ -135,9 +136,9 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
         }
     }
 
-    private static bool Visit(Batch batch, long from, RowVisitor visit)
+    private static bool Visit(Batch batch, long from, long fromSub, RowVisitor visit)
     {
-        foreach (Batch.PendingRow row in batch.RowsFrom(from, 0))
+        foreach (Batch.PendingRow row in batch.RowsFrom(from, fromSub))
         {
             if (!visit(row.Main, row.Sub, row.IsTombstone, batch.ValueOf(row)))
             {

@@ -30,6 +30,7 @@ internal sealed class CatchUp(WatchFeed feed)
 
     /// <summary>The watchers of the current step, which are in no sorted set.</summary>
     private List<Watcher> _reading = [];
+    private (long From, long Bytes)? _shortfall;
     private long _steps;
     private bool _isRunning;
 
@@ -148,7 +149,8 @@ internal sealed class CatchUp(WatchFeed feed)
             part = new HistoryPart(_reading = DequeueNext(), feed.Account.HasSpareMemory ? MaxBytes : MaxBytes / 16);
         }
 
-        part.Read(feed.Hub, feed.Account);
+        part.Read(feed.Hub, feed.Account, _shortfall);
+        _shortfall = part.Shortfall;
         return part;
     }
 

@@ -1,5 +1,4 @@
 using System.Collections;
-using Quorate.Fairness;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -8,11 +7,12 @@ namespace Quorate.Mvcc.Watching;
 /// One small request can delete any number of keys, on all members at once. So a list holds only its first events
 /// itself, and the others as runs in pages that it shares with the lists of other ranges.
 /// </remarks>
-internal sealed class EventList : IReadOnlyList<WatchEvent>
+internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
     private const int MostOwn = 1024;
 
     private WatchEvent?[] _own = new WatchEvent[1];
+    private int _ownCount;
     private EventPages? _pages;
 
     /// <summary>Where each run of consecutive events begins, in this list and in the pages.</summary>
@@ -20,35 +20,18 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
 
     public int Count { get; private set; }
 
-    /// <summary>About the number of references that the list takes if its pages are its own.</summary>
-    public int Capacity => Math.Max(_own.Length, Count);
+    /// <summary>What the list keeps in memory.</summary>
+    public SharedEvents Held => _pages ?? (SharedEvents)this;
 
-    /// <summary>The approximate memory use in bytes, or more.</summary>
-    public long Bytes { get; private set; }
-
-    /// <summary>What counts the events, or did so last; null if nothing has.</summary>
-    public EventMemory? Memory { get; set; }
-
-    /// <summary>
-    /// The size of the list itself in bytes, if <see cref="Memory"/> was reserved for another list; otherwise 0.
-    /// </summary>
-    public long UncountedBytes { get; set; }
+    /// <summary>The size of the list itself in bytes if it is a selection, which only one watcher has; otherwise 0.</summary>
+    public long UncountedBytes { get; private set; }
 
     public WatchEvent this[int index]
     {
         get
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)index, (uint)Count, nameof(index));
-            return index < MostOwn ? _own[index]! : _pages![IndexInPages(index)];
-        }
-    }
-
-    /// <summary>Counts the events for a queue, unless they are counted already. Returns null if memory is short.</summary>
-    public EventMemory? TryHold(Account account, OutputQueue queue)
-    {
-        lock (this)
-        {
-            return Memory?.TryJoin(queue) == true ? Memory : Memory = EventMemory.TryReserve(account, queue, Bytes);
+            return index < _ownCount ? _own[index]! : _pages![IndexInPages(index)];
         }
     }
 
@@ -57,19 +40,51 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
     {
         if (Count < MostOwn)
         {
-            Array.Resize(ref _own, Count == _own.Length ? 2 * Count : _own.Length);
-            _own[Count] = change;
+            AppendOwn(change);
+            return;
         }
-        else
+
+        pages ??= new EventPages();
+        pages.Bytes += _pages is null ? Bytes : 0;
+        AppendPaged(change, pages, pages.Add(change));
+    }
+
+    /// <summary>Returns the events that a watcher wants and has not received yet; null if there are none.</summary>
+    public EventList? SelectFor(Watcher watcher)
+    {
+        long next = watcher.Next;
+        if (Count == 0 || this[^1].Revision < next)
         {
-            int inPages = (_pages = pages ??= new EventPages()).Add(change);
-            if ((_runs ??= []) is not [.., var run] || run.InPages + Count - run.Index != inPages)
+            return null;
+        }
+
+        if (watcher.WantsAll && this[0].Revision >= next)
+        {
+            return this;
+        }
+
+        EventList? selected = null;
+        for (int index = 0; index < Count; index++)
+        {
+            WatchEvent change = this[index];
+            if (change.Revision < next || !watcher.Wants(change.Change.Key, change.Change.IsDelete))
             {
-                _runs.Add((Count, inPages));
+                continue;
+            }
+
+            selected ??= new EventList();
+            if (index < _ownCount)
+            {
+                selected.AppendOwn(change);
+            }
+            else
+            {
+                selected.AppendPaged(change, _pages!, IndexInPages(index));
             }
         }
 
-        (Count, Bytes) = (Count + 1, Bytes + change.Size);
+        selected?.UncountedBytes = 8L * (selected._own.Length + (selected._runs?.Capacity ?? 0));
+        return selected?.Count == Count ? this : selected;
     }
 
     /// <summary>Removes the events of a revision from the end.</summary>
@@ -80,7 +95,7 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
             (Count, Bytes) = (Count - 1, Bytes - last.Size);
         }
 
-        _own.AsSpan(Math.Min(Count, _own.Length)).Clear();
+        _own.AsSpan(_ownCount = Math.Min(Count, _ownCount)).Clear();
         _runs?.RemoveAll(run => run.Index >= Count);
     }
 
@@ -93,6 +108,23 @@ internal sealed class EventList : IReadOnlyList<WatchEvent>
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private void AppendOwn(WatchEvent change)
+    {
+        Array.Resize(ref _own, Count == _own.Length ? 2 * Count : _own.Length);
+        _own[_ownCount++] = change;
+        (Count, Bytes) = (Count + 1, Bytes + change.Size);
+    }
+
+    private void AppendPaged(WatchEvent change, EventPages pages, int inPages)
+    {
+        if ((_runs ??= []) is not [.., var run] || run.InPages + Count - run.Index != inPages)
+        {
+            _runs.Add((Count, inPages));
+        }
+
+        (_pages, Count, Bytes) = (pages, Count + 1, Bytes + change.Size);
+    }
 
     private int IndexInPages(int index)
     {

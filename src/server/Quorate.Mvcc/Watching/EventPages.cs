@@ -4,7 +4,7 @@ namespace Quorate.Mvcc.Watching;
 /// Holds the events of long lists once, however many watched ranges they belong to. It has pages instead of one large array. A
 /// large deletion takes only references to its keys, which the index has anyway, and its events are made as they are read.
 /// </summary>
-internal sealed class EventPages
+internal sealed class EventPages : SharedEvents
 {
     private const int PageSize = 1024;
 
@@ -40,7 +40,7 @@ internal sealed class EventPages
 
         bool isKeyEnough = place > 0 && change.Change.IsDelete && change.Revision == RevisionOf(_pages[^1]);
         _pages[^1][place] = isKeyEnough ? change.Change.Key : change;
-        _last = change;
+        (_last, Bytes) = (change, Bytes + change.Size);
         return _count++;
     }
 

@@ -19,6 +19,7 @@ internal sealed class HistoryPart : IDisposable
 
     private readonly Dictionary<WatchGroup, Interest> _interests = [];
     private readonly RouteTable<Interest> _routes = new();
+    private readonly List<KeyRange> _ranges = [];
     private readonly long _maxBytes;
     private EventMemory? _memory;
     private long _from = long.MaxValue;
@@ -36,6 +37,11 @@ internal sealed class HistoryPart : IDisposable
             if (!_interests.TryGetValue(watcher.Group, out Interest? interest))
             {
                 _routes[Route.Of(watcher.Range, out _)] = _interests[watcher.Group] = interest = new Interest([], new());
+            }
+
+            if (interest.Watchers is not [{ IsExact: true }, ..])
+            {
+                _ranges.Add(watcher.Range);
             }
 
             interest.Watchers.Add(watcher);
@@ -70,15 +76,16 @@ internal sealed class HistoryPart : IDisposable
     public bool WasRefused { get; set; }
 
     /// <summary>Whether the memory budget had no room to read the first revision. The part then has no events.</summary>
-    public bool IsUnread { get; private set; }
+    public bool IsUnread => Shortfall is not null;
+
+    /// <summary>If it is unread: where it starts, and the bytes that it needs.</summary>
+    public (long From, long Bytes)? Shortfall { get; private set; }
 
     /// <summary>Returns the events that a watcher wants and has not received yet; null if there are none.</summary>
     public EventList? EventsOf(Watcher watcher)
     {
-        EventList all = _interests[watcher.Group].Events;
-        EventList? events = watcher.Select(all);
-        events?.Memory ??= _memory;
-        events?.UncountedBytes = events == all ? 0 : (long)events.Capacity * IntPtr.Size;
+        EventList? events = _interests[watcher.Group].Events.SelectFor(watcher);
+        events?.Held.Memory ??= _memory;
         return events;
     }
 
@@ -89,7 +96,8 @@ internal sealed class HistoryPart : IDisposable
         _memory = null;
     }
 
-    public void Read(WatchHub hub, Account account)
+    /// <param name="shortfall">That of an earlier part. It saves measuring a large revision again at each retry.</param>
+    public void Read(WatchHub hub, Account account, (long From, long Bytes)? shortfall)
     {
         const double BytesPerMicrosecond = 250;
         long start = Stopwatch.GetTimestamp();
@@ -103,7 +111,8 @@ internal sealed class HistoryPart : IDisposable
 
                 // A compaction may have come in between, whose state is newer than the reading.
                 (Revision, Compacted) = (Math.Max(reading.Revision, _last), Math.Max(reading.Compacted, First));
-                long bytes = Math.Min(ReserveAndCollect(rows, account), _maxBytes);
+                long needed = shortfall?.From == _from && _from >= First ? shortfall.Value.Bytes : 0;
+                long bytes = Math.Min(ReserveAndCollect(hub.Segments, rows, account, needed), _maxBytes);
                 Cost = Stopwatch.GetElapsedTime(start) + TimeSpan.FromMicroseconds(bytes / BytesPerMicrosecond);
             }
             finally
@@ -119,22 +128,32 @@ internal sealed class HistoryPart : IDisposable
     }
 
     /// <summary>Returns the number of bytes that will be sent.</summary>
-    private long ReserveAndCollect(BackendView store, Account account)
+    /// <param name="size">The size in bytes of the first revision; 0 if it is not known.</param>
+    private long ReserveAndCollect(SegmentCache segments, BackendView store, Account account, long size)
     {
-        long room = Math.Min(2 * _maxBytes, account.Budget.QueueLimit / 16);
+        long room = 0, sent = 0;
+        if (size == 0)
+        {
+            room = Math.Min(2 * _maxBytes, account.Budget.QueueLimit / 16);
 
-        // The room may not be needed, so it is not worth evicting anything.
-        bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
-        _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
-        room = _memory is null ? EventMemory.SmallSize : room;
-        (long size, long sent) = Collect(store, room);
-        if (size > room)
+            // The room may not be needed, so it is not worth evicting anything.
+            bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
+            _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
+            room = _memory is null ? EventMemory.SmallSize : room;
+            (size, sent) = Collect(segments, store, room);
+        }
+
+        while (size > room)
         {
             // The first revision alone is larger than that.
             Dispose();
-            _memory = EventMemory.TryReserve(account, this, size);
-            IsUnread = WasRefused = _memory is null;
-            (size, sent) = IsUnread ? (0, 0) : Collect(store, size);
+            if ((_memory = EventMemory.TryReserve(account, this, room = size)) is null)
+            {
+                (Shortfall, WasRefused) = ((_from, size), true);
+                return 0;
+            }
+
+            (size, sent) = Collect(segments, store, room);
         }
 
         _memory?.ShrinkTo(size);
@@ -145,20 +164,15 @@ internal sealed class HistoryPart : IDisposable
     /// Collects as many revisions as fit into the room. If not even the first does, it only measures that one. Returns the bytes
     /// that the events take in memory, and those that will be sent.
     /// </summary>
-    private (long Size, long Sent) Collect(BackendView store, long room)
+    private (long Size, long Sent) Collect(SegmentCache segments, BackendView store, long room)
     {
         var found = new List<Interest>();
         EventPages? pages = null;
         long last = 0, bytes = 0, size = 0, earlierSize = 0;
         int revisions = 0, rows = 0;
         Through = _last;
-        store.VisitRows(Math.Max(_from, First), (main, _, isTombstone, row) =>
+        var scan = new HistoryScan(segments, store, First, _ranges, (main, _, isTombstone, row) =>
         {
-            if (main > _last)
-            {
-                return false;
-            }
-
             if (main != last && (++revisions > MaxRevisions || rows >= MaxRows || bytes >= _maxBytes || size > room))
             {
                 Through = last;
@@ -195,6 +209,8 @@ internal sealed class HistoryPart : IDisposable
 
             return size <= room || earlierSize == 0;
         });
+        long covered = scan.Run(Math.Max(_from, First), _last);
+        Through = Math.Min(Through, covered);
         if (size <= room)
         {
             return (size, bytes);

@@ -65,10 +65,10 @@ internal sealed class OutputQueue
         long bytes = Overhead + (events == _lastEvents ? 0 : events.Bytes);
         bool isFull = _bytes >= MaxBytes
             || (_outputs.Count >= MaxRevisions && revision - _outputs.Peek().Output.Revision >= MaxRevisions);
-        bool isLarge = events.Bytes > EventMemory.SmallSize;
+        bool isLarge = events.Held.Bytes > EventMemory.SmallSize;
         EventMemory? shared = null;
         if (isFull || _wasEvicted || IsClosed || !_memory.TryGrowTo(_ownBytes + (isLarge ? Overhead : bytes))
-            || (isLarge && (shared = events.TryHold(_feed.Account, this)) is null))
+            || (isLarge && (shared = events.Held.TryHold(_feed.Account, this)) is null))
         {
             return false;
         }

@@ -1,3 +1,5 @@
+using Quorate.Mvcc.Backing;
+
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>A single key or a prefix, under which a hash lookup finds watchers.</summary>
@@ -29,4 +31,8 @@ internal readonly record struct Route(byte[] Key, bool IsPrefix)
         isExact = isPrefix && length <= MaxPrefixLength;
         return new Route(isExact ? range.Start : range.Start[..Math.Min(length, MaxPrefixLength)], IsPrefix: true);
     }
+
+    public bool Equals(Route other) => IsPrefix == other.IsPrefix && ByteOrder.Instance.Equals(Key, other.Key);
+
+    public override int GetHashCode() => ByteOrder.Instance.GetHashCode(Key);
 }

@@ -186,7 +186,7 @@ internal sealed class WatchFeed
         for (int index = group.Count - 1; index >= 0; index = Math.Min(index, group.Count) - 1)
         {
             Watcher watcher = group[index];
-            if (watcher.Select(events) is { } selected)
+            if (events.SelectFor(watcher) is { } selected)
             {
                 if (watcher.Stream.Queue.TryAddEvents(watcher, revision, selected))
                 {

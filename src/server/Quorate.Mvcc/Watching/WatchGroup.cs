@@ -2,7 +2,7 @@ namespace Quorate.Mvcc.Watching;
 
 /// <summary>
 /// The watchers of one caller on one route. The list has those that are synced, and the lock of their feed guards it. The hub's
-/// lock guards the two properties.
+/// lock guards the properties.
 /// </summary>
 internal sealed class WatchGroup(WatchFeed feed) : List<Watcher>(1)
 {
@@ -13,6 +13,8 @@ internal sealed class WatchGroup(WatchFeed feed) : List<Watcher>(1)
 
     /// <summary>The group of the next caller on the same route.</summary>
     public WatchGroup? Following { get; set; }
+
+    public WatchGroup? Preceding { get; set; }
 
     public void Join(Watcher watcher)
     {

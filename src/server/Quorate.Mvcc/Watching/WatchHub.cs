@@ -21,13 +21,16 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
+    /// <summary>Segments serve a wave of reconnecting clients. A longer wave pays one more scan for each period.</summary>
+    private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
+
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
     private readonly ConcurrentQueue<(long Revision, IReadOnlyList<Change> Changes)> _queue = new();
     private readonly Channel<bool> _signal =
         Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly Lock _lock = new();
-    private readonly RouteTable<WatchGroup> _routes = new();
+    private readonly GroupTable _groups = new();
     private readonly Dictionary<Account, WatchFeed> _feeds = [];
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
@@ -45,6 +48,7 @@ public sealed class WatchHub
         _keyspace = keyspace;
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
+        Segments = new SegmentCache(() => _ownAccount.Budget.Limit / 4);
         History = new CompactedHistory(keyspace,
             (first, end) => Dispatched < end - 1 || Feeds().Any(feed => feed.MayRead(first, end)));
         keyspace.Compacting += OnCompacting;
@@ -78,6 +82,8 @@ public sealed class WatchHub
 
     internal CompactedHistory History { get; }
 
+    internal SegmentCache Segments { get; }
+
     /// <summary>Opens a stream of watches. The caller must dispose it.</summary>
     public WatchStream Open() => Open(_ownAccount);
 
@@ -88,6 +94,7 @@ public sealed class WatchHub
     public async Task RunAsync(CancellationToken cancellation)
     {
         _isRunning = true;
+        using var expiry = new Timer(_ => Segments.Clear(), null, s_segmentLifetime, s_segmentLifetime);
         try
         {
             while (await _signal.Reader.WaitToReadAsync(cancellation).ConfigureAwait(false))
@@ -174,15 +181,7 @@ public sealed class WatchHub
         Route route = Route.Of(watcher.Range, out bool isExact);
         lock (_lock)
         {
-            WatchGroup? first = _routes[route], group = first;
-            while (group is not null && group.Feed != feed)
-            {
-                group = group.Following;
-            }
-
-            group ??= _routes[route] = new WatchGroup(feed) { Following = first };
-            group.Members++;
-            (watcher.Group, watcher.IsExact) = (group, isExact);
+            (watcher.Group, watcher.IsExact) = (_groups.Join(route, feed), isExact);
             Interlocked.Increment(ref _watchers);
             watcher.Counter?.Add(1);
         }
@@ -194,26 +193,7 @@ public sealed class WatchHub
         {
             Interlocked.Decrement(ref _watchers);
             watcher.Counter?.Add(-1);
-            WatchGroup group = watcher.Group;
-            if (--group.Members > 0)
-            {
-                return;
-            }
-
-            Route route = Route.Of(watcher.Range, out _);
-            WatchGroup before = _routes[route]!;
-            if (before == group)
-            {
-                _routes[route] = group.Following;
-                return;
-            }
-
-            while (before.Following != group)
-            {
-                before = before.Following!;
-            }
-
-            before.Following = group.Following;
+            _groups.Leave(Route.Of(watcher.Range, out _), watcher.Group);
         }
     }
 
@@ -333,7 +313,8 @@ public sealed class WatchHub
         for (int index = 0; index < changes.Count; index++)
         {
             WatchEvent? made = null;
-            _routes.Find(changes[index].Key, _found);
+            Change change = changes[index];
+            _groups.Find(change.Key, _found);
             foreach (WatchGroup first in _found)
             {
                 EventList? events = null;
@@ -343,7 +324,7 @@ public sealed class WatchHub
                     several?.Add(first, events);
                 }
 
-                events.Append(made ??= new WatchEvent(changes[index], revision), ref pages);
+                events.Append(made ??= new WatchEvent(change, revision), ref pages);
                 if (several is null)
                 {
                     Post(first, events, idle);
@@ -382,6 +363,7 @@ public sealed class WatchHub
             // Synced watchers are up to date with the old store, even if the last changes did not concern them.
             long from = _dispatched + 1;
             _queue.Clear();
+            Segments.Clear();
             Volatile.Write(ref _dispatched, _keyspace.Revision);
             idle = [.. _feeds.Values.Where(feed => feed.Backlog.AddGap(from, _dispatched))];
         }

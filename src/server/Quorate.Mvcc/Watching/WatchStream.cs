@@ -26,6 +26,7 @@ public sealed class WatchStream : IDisposable
     private long _nextId;
     private int _progressRequests;
     private bool _isNotifying;
+    private bool _hasStoppedWaiting;
     private Exception? _failure;
 
     internal WatchStream(WatchFeed feed)
@@ -234,7 +235,7 @@ public sealed class WatchStream : IDisposable
             Task arrived;
             lock (_feed.Lock)
             {
-                if ((output ??= Take()) is not null || Queue.IsClosed)
+                if ((output ??= Take()) is not null || Queue.IsClosed || _hasStoppedWaiting)
                 {
                     return output;
                 }
@@ -274,6 +275,16 @@ public sealed class WatchStream : IDisposable
         {
             return _progressRequests == 0 && Queue.AnswerCount < MaxAnswers ? Task.CompletedTask
                 : (_room ??= new(TaskCreationOptions.RunContinuationsAsynchronously)).Task.WaitAsync(cancellation);
+        }
+    }
+
+    /// <summary>Lets reads return null instead of waiting. That is much cheaper than cancelling one.</summary>
+    internal void StopWaiting()
+    {
+        lock (_feed.Lock)
+        {
+            _hasStoppedWaiting = true;
+            Queue.Wake();
         }
     }
 

@@ -46,7 +46,7 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     /// <summary>Whether events were sent since the last periodic progress response.</summary>
     public bool WasActive { get; set; }
 
-    /// <summary>Whether it wants all events of its route, so that <see cref="Select"/> need not look at each.</summary>
+    /// <summary>Whether it wants all events of its route, so that they need no filtering.</summary>
     public bool WantsAll => IsExact && !SkipsPuts && !SkipsDeletes;
 
     /// <summary>
@@ -56,32 +56,4 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
 
     public bool Wants(ReadOnlySpan<byte> key, bool isDelete) =>
         !(isDelete ? SkipsDeletes : SkipsPuts) && (IsExact || range.Contains(key));
-
-    /// <summary>Returns those events of its route that it wants and has not received yet; null if there are none.</summary>
-    public EventList? Select(EventList events)
-    {
-        long next = Next;
-        if (events.Count == 0 || events[^1].Revision < next)
-        {
-            return null;
-        }
-
-        if (WantsAll && events[0].Revision >= next)
-        {
-            return events;
-        }
-
-        EventList? selected = null;
-        EventPages? pages = null;
-        for (int index = 0; index < events.Count; index++)
-        {
-            WatchEvent change = events[index];
-            if (change.Revision >= next && Wants(change.Change.Key, change.Change.IsDelete))
-            {
-                (selected ??= new()).Append(change, ref pages);
-            }
-        }
-
-        return selected?.Count == events.Count ? events : selected;
-    }
 }

@@ -1,0 +1,101 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+
+namespace Quorate.Mvcc.Watching;
+
+/// <summary>
+/// Visits the rows of some key ranges in the order of their revisions. Where another scan has left a segment, it fetches only
+/// those rows. Elsewhere it visits all rows, and leaves a segment itself. So callers share one scan without waiting for each
+/// other, whenever they come and wherever they start.
+/// </summary>
+/// <param name="compacted">The store may lack rows up to this revision.</param>
+internal sealed class HistoryScan(SegmentCache cache, BackendView store, long compacted, List<KeyRange> ranges, RowVisitor visit)
+{
+    /// <summary>Fewer rows are cheap to scan again. Without a minimum, each caller would add a segment for the newest.</summary>
+    private const int MinSegmentRows = 64;
+
+    private const int MaxSearches = 2048;
+
+    private readonly SortedSet<Revision> _found = [];
+
+    /// <summary>The next row to visit, and the first that is not visited.</summary>
+    private (Revision Next, Revision End) _rows;
+
+    private bool _isStopped;
+
+    /// <summary>
+    /// Visits revisions until the visitor returns false, or until enough segments were searched for one step. Returns the last
+    /// revision that was covered, unless the visitor has stopped before it.
+    /// </summary>
+    public long Run(long first, long last)
+    {
+        _rows = (StartOf(first), StartOf(last + 1));
+        for (int searches = 0; !_isStopped && IsAhead(_rows.Next);)
+        {
+            HistorySegment? segment = cache.AtOrAfter(_rows.Next);
+            if (segment is null || segment.Start.CompareTo(_rows.Next) > 0)
+            {
+                ScanGap(segment?.Start ?? _rows.End);
+                continue;
+            }
+
+            Search(segment);
+            if ((searches += ranges.Count) >= MaxSearches)
+            {
+                _rows.End = Earlier(_rows.End, StartOf(_rows.Next.Main + (_rows.Next.Sub > 0 ? 1 : 0)));
+            }
+        }
+
+        return _rows.End.Main - 1;
+    }
+
+    private static Revision StartOf(long main) => new(main, 0, false);
+
+    private static Revision Earlier(Revision one, Revision other) => one.CompareTo(other) < 0 ? one : other;
+
+    private bool IsAhead(Revision row) => row.CompareTo(_rows.Next) >= 0 && row.CompareTo(_rows.End) < 0;
+
+    private void Search(HistorySegment segment)
+    {
+        if (!segment.TryFind(ranges, _found))
+        {
+            Scan(segment.End);
+            return;
+        }
+
+        foreach (Revision row in _found)
+        {
+            if (!_isStopped && IsAhead(row) && row.CompareTo(segment.End) < 0)
+            {
+                _rows.Next = row;
+                Scan(row with { Sub = row.Sub + 1 });
+            }
+        }
+
+        _rows.Next = segment.End;
+    }
+
+    private void ScanGap(Revision end)
+    {
+        HistorySegment? segment = _rows.Next.Main > compacted && cache.Wants(_rows.Next) ? new(_rows.Next) : null;
+        Scan(_rows.Next.Main > compacted ? end : Earlier(end, StartOf(compacted + 1)), segment);
+        segment = segment?.Count >= MinSegmentRows ? segment : null;
+        segment?.Seal(_rows.Next);
+        cache.Add(_rows.Next, segment);
+    }
+
+    /// <summary>Visits each row before an end. It stops earlier if the visitor does, or if the segment is full.</summary>
+    private void Scan(Revision end, HistorySegment? segment = null)
+    {
+        end = Earlier(end, _rows.End);
+        store.VisitRows(_rows.Next.Main, (main, sub, isTombstone, value) =>
+        {
+            var row = new Revision(main, (int)sub, false);
+            bool continues = row.CompareTo(end) < 0 && segment?.TryAdd(row, RowCodec.Decode(value).Key) != false
+                && !(_isStopped = !visit(main, sub, isTombstone, value));
+            end = continues ? end : Earlier(end, row);
+            return continues;
+        }, _rows.Next.Sub);
+        _rows.Next = end;
+    }
+}
