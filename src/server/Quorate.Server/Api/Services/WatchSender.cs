@@ -27,8 +27,10 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
     /// <summary>Sent bytes that the load does not include yet, and the key of their first event.</summary>
     private (byte[] Key, long Bytes) _uncounted = ([], 0);
 
+    /// <summary>Runs until it is cancelled. That throws only during a write.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
+        using CancellationTokenRegistration stopping = cancellation.Register(stream.StopWaiting);
         _resumable?.MakeResumable();
         stream.Queue.SendingEvicted = () =>
         {
@@ -37,7 +39,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         };
 
         // No variable here may refer to an output, or it would stay in memory while the stream is idle.
-        while (await SendAsync(await _pace.NextAsync(stream.ReadAsync(cancellation)).ConfigureAwait(false), cancellation)
+        while (await SendAsync(await _pace.NextAsync(stream.ReadAsync(default)).ConfigureAwait(false), cancellation)
             .ConfigureAwait(false))
         {
         }

@@ -4,6 +4,7 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
@@ -21,6 +22,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private const int RequestCost = 4;
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
+    private readonly LeaderLoss _leaderLoss = new(() => Task.FromResult(services.Member.LeaderId != 0),
+        services.Member.Options.ElectionTimeout, services.Member.Options.Time, services.Accounts.Supervisor);
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>
@@ -34,8 +37,9 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)
     {
         CancellationToken full = services.Member.Options.Disk?.Wait.Began ?? default;
-        using var ended =
-            CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, services.Member.Divergence.Found, full);
+        using LeaderLoss.Subscription leader = CallMetadata.WantsLeader(context) ? _leaderLoss.Subscribe() : default;
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
+            context.CancellationToken, services.Member.Divergence.Found, full, leader.Lost);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         services.CheckCall(context);
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
@@ -44,36 +48,29 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
         // The spans of traced watches. Each lasts until its watch is cancelled or the stream ends.
         var spans = new Dictionary<long, Activity>();
-        Task requests = ReadRequestsAsync(requestStream, stream, spans, context, ended);
-        Task progress = NotifyProgressAsync(stream, ended.Token);
-        Task<bool> leaderless = CallMetadata.WantsLeader(context) ? WatchLeaderAsync(ended) : Task.FromResult(false);
+
+        // A random part keeps streams that were opened together from sending their progress at the same time.
+        using var timer = new PeriodicTimer(services.Options.WatchProgressInterval * (1 + (Random.Shared.NextDouble() / 10)),
+            services.Member.Options.Time);
+        Task sending = Task.CompletedTask, requests = sending, progress = sending;
         try
         {
-            await new WatchSender(services, stream, writer, context).RunAsync(ended.Token).ConfigureAwait(false);
-        }
-        catch (OperationCanceledException canceled)
-        {
-            // The stream may have been ended by one of the other tasks: wait for the error that it reports.
-            await ended.CancelAsync().ConfigureAwait(false);
-            services.Member.Divergence.ThrowIfFound();
-            if (full.IsCancellationRequested)
-            {
-                throw SpaceWait.StreamError;
-            }
+            requests = ReadRequestsAsync(requestStream, stream, spans, context, ended.Token);
+            progress = NotifyProgressAsync(stream, timer);
+            sending = new WatchSender(services, stream, writer, context).RunAsync(ended.Token);
 
-            if (await leaderless.ConfigureAwait(false))
+            // After the client's half-close, the stream stays open and events continue.
+            await Task.WhenAny(sending, requests, progress).ConfigureAwait(false);
+            if (requests.IsCompletedSuccessfully)
             {
-                throw EtcdErrors.NoLeader;
+                await Task.WhenAny(sending, progress).ConfigureAwait(false);
             }
-
-            await requests.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            throw requests.Exception?.InnerException as RpcException
-                ?? (CallMetadata.IsOverdue(context) ? canceled : (Exception)EtcdErrors.WatchCanceled);
         }
         finally
         {
+            timer.Dispose();
             await ended.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(requests, progress).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(sending, requests, progress).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             _permissions.Forget(stream);
             services.Calls.Load.Forget(stream);
             foreach (Activity span in spans.Values)
@@ -81,12 +78,21 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                 span.Dispose();
             }
         }
+
+        services.Member.Divergence.ThrowIfFound();
+        throw (sending.Exception ?? requests.Exception ?? progress.Exception)?.InnerException switch
+        {
+            _ when full.IsCancellationRequested => SpaceWait.StreamError,
+            _ when leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
+            { } error => error,
+            _ when CallMetadata.IsOverdue(context) => new OperationCanceledException(),
+            _ => EtcdErrors.WatchCanceled,
+        };
     }
 
     private async Task ReadRequestsAsync(IAsyncStreamReader<WatchRequest> requests, WatchStream stream,
-        Dictionary<long, Activity> spans, ServerCallContext context, CancellationTokenSource ended)
+        Dictionary<long, Activity> spans, ServerCallContext context, CancellationToken ended)
     {
-        // After the client's half-close, the stream stays open and events continue.
         var pace = new Pace(stream.Account);
         while (await pace.NextAsync(NextAsync(requests, ended)).ConfigureAwait(false))
         {
@@ -111,25 +117,24 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             }
 
             // Every request causes an answer. If the client does not read those, its requests wait in its own buffers.
-            await stream.WaitForRoomAsync(ended.Token).ConfigureAwait(false);
+            await stream.WaitForRoomAsync(ended).ConfigureAwait(false);
         }
     }
 
     /// <summary>
     /// Reads the next request. A malformed one ends the stream and counts as a failure; a disconnected client does not.
     /// </summary>
-    private async ValueTask<bool> NextAsync(IAsyncStreamReader<WatchRequest> requests, CancellationTokenSource ended)
+    private async ValueTask<bool> NextAsync(IAsyncStreamReader<WatchRequest> requests, CancellationToken ended)
     {
-        try
-        {
-            return await requests.MoveNext(ended.Token).ConfigureAwait(false);
-        }
-        catch (RpcException)
+        // Thousands of streams can end at once, and each exception costs more than the rest of their work.
+        Task<bool> next = requests.MoveNext(ended);
+        await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (next.Exception?.InnerException is RpcException)
         {
             services.Member.Options.Metrics.CountStreamFailure("watch", "receive");
-            await ended.CancelAsync().ConfigureAwait(false);
-            throw;
         }
+
+        return !next.IsCanceled && next.Exception?.InnerException is not IOException && await next.ConfigureAwait(false);
     }
 
     private async Task CreateAsync(WatchCreateRequest request, WatchStream stream, Dictionary<long, Activity> spans,
@@ -165,36 +170,11 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         span?.Dispose();
     }
 
-    private async Task NotifyProgressAsync(WatchStream stream, CancellationToken cancellation)
+    private static async Task NotifyProgressAsync(WatchStream stream, PeriodicTimer timer)
     {
-        // A random part keeps streams that were opened together from sending at the same time.
-        TimeSpan interval = services.Options.WatchProgressInterval * (1 + (Random.Shared.NextDouble() / 10));
-        using var timer = new PeriodicTimer(interval, services.Member.Options.Time);
-        while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false))
+        while (await timer.WaitForNextTickAsync().ConfigureAwait(false))
         {
             stream.NotifyProgress();
-        }
-    }
-
-    /// <summary>Ends the stream when the member has known no leader for three election timeouts.</summary>
-    private async Task<bool> WatchLeaderAsync(CancellationTokenSource ended)
-    {
-        const int Checks = 3;
-        try
-        {
-            using var timer = new PeriodicTimer(services.Member.Options.ElectionTimeout, services.Member.Options.Time);
-            for (int missing = 0; missing < Checks;)
-            {
-                await timer.WaitForNextTickAsync(ended.Token).ConfigureAwait(false);
-                missing = services.Member.LeaderId == 0 ? missing + 1 : 0;
-            }
-
-            await ended.CancelAsync().ConfigureAwait(false);
-            return true;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
         }
     }
 }
