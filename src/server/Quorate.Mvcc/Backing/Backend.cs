@@ -443,7 +443,8 @@ public sealed partial class Backend : IDisposable
         foreach (Batch.PendingRow row in batch.Rows)
         {
             int offset = --left * RevisionKey.TombstoneLength;
-            rows.Put(RevisionKey.Encode(keys, offset, row.Main, row.Sub, row.IsTombstone), batch.ValueOf(row), left);
+            int length = RevisionKey.Write(keys.AsSpan(offset), row.Main, row.Sub, row.IsTombstone);
+            rows.Put(new ArraySegment<byte>(keys, offset, length), batch.ValueOf(row), left);
         }
 
         foreach ((byte[] bucket, byte[] key, byte[]? value) in batch.Changes)

@@ -55,7 +55,7 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
 
     /// <summary>Finds the row of a revision. Returns false if a compaction has removed it.</summary>
     /// <param name="finder">A finder of this view; null to read a single row.</param>
-    public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null)
+    public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null, bool isTombstone = false)
     {
         ArraySegment<byte> pending;
         if (current.TryGetRow(main, sub, out pending)
@@ -65,8 +65,8 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
             return true;
         }
 
-        Span<byte> key = stackalloc byte[RevisionKey.Length];
-        RevisionKey.Write(key, main, sub);
+        Span<byte> key = stackalloc byte[RevisionKey.TombstoneLength];
+        key = key[..RevisionKey.Write(key, main, sub, isTombstone)];
         ReadOnlySpan<byte> value = default;
         if (finder?.TryGet(key, out value) ?? _rows?.TryGet(key, out value) ?? false)
         {

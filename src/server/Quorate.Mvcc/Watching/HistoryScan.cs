@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -16,7 +17,8 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
 
     private const int MaxSearches = 2048;
 
-    private readonly SortedSet<Revision> _found = [];
+    private readonly List<Revision> _found = [];
+    private readonly BoltFinder? _finder = store.Finder();
 
     /// <summary>The next row to visit, and the first that is not visited.</summary>
     private (Revision Next, Revision End) _rows;
@@ -67,8 +69,9 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
         {
             if (!_isStopped && IsAhead(row) && row.CompareTo(segment.End) < 0)
             {
-                _rows.Next = row;
-                Scan(row with { Sub = row.Sub + 1 });
+                _rows.Next = row with { Sub = row.Sub + 1 };
+                _isStopped = store.TryGetRow(row.Main, row.Sub, out Row value, _finder, row.IsTombstone)
+                    && !visit(row.Main, row.Sub, row.IsTombstone, value.Span);
             }
         }
 
@@ -90,7 +93,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
         end = Earlier(end, _rows.End);
         store.VisitRows(_rows.Next.Main, (main, sub, isTombstone, value) =>
         {
-            var row = new Revision(main, (int)sub, false);
+            var row = new Revision(main, (int)sub, isTombstone);
             bool continues = row.CompareTo(end) < 0 && segment?.TryAdd(row, RowCodec.Decode(value).Key) != false
                 && !(_isStopped = !visit(main, sub, isTombstone, value));
             end = continues ? end : Earlier(end, row);

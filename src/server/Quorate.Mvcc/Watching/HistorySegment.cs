@@ -10,10 +10,10 @@ namespace Quorate.Mvcc.Watching;
 internal sealed class HistorySegment(Revision start)
 {
     /// <summary>Longer keys are cut, so a search may also find rows outside its range.</summary>
-    private const int MaxKeyLength = 256;
+    private const int MaxKeyLength = byte.MaxValue;
 
     /// <summary>Fetching a single row costs about as much as scanning this many.</summary>
-    private const int RowsPerFetch = 8;
+    private const int RowsPerFetch = 4;
 
     private readonly List<Entry> _entries = [];
     private List<byte> _keys = [];
@@ -36,7 +36,8 @@ internal sealed class HistorySegment(Revision start)
         }
 
         key = Cut(key);
-        _entries.Add(new Entry((int)(revision.Main - start.Main), revision.Sub, (ushort)_keys.Count, (ushort)key.Length));
+        _entries.Add(new Entry((int)(revision.Main - start.Main), revision.Sub, (ushort)_keys.Count, (byte)key.Length,
+            revision.IsTombstone));
         _keys.AddRange(key);
         return true;
     }
@@ -62,13 +63,12 @@ internal sealed class HistorySegment(Revision start)
     }
 
     /// <summary>
-    /// Fills a set with the revisions of all rows in the ranges, and perhaps of a few more. Returns false if they are so many
-    /// that a scan is quicker.
+    /// Fills a list with the sorted revisions of each range's rows, and perhaps of a few more. Returns false if they are so
+    /// many that a scan is quicker.
     /// </summary>
-    public bool TryFind(List<KeyRange> ranges, SortedSet<Revision> found)
+    public bool TryFind(List<KeyRange> ranges, List<Revision> found)
     {
         found.Clear();
-        int left = Count / RowsPerFetch;
         foreach (KeyRange range in ranges)
         {
             ReadOnlySpan<byte> last = Cut(range.IsSingleKey ? range.Start : range.End);
@@ -80,15 +80,16 @@ internal sealed class HistorySegment(Revision start)
                     break;
                 }
 
-                if (--left < 0)
+                if (found.Count >= Count / RowsPerFetch)
                 {
                     return false;
                 }
 
-                found.Add(new Revision(start.Main + entry.MainOffset, entry.Sub, false));
+                found.Add(new Revision(start.Main + entry.MainOffset, entry.Sub, entry.IsTombstone));
             }
         }
 
+        found.Sort();
         return true;
     }
 
@@ -108,7 +109,7 @@ internal sealed class HistorySegment(Revision start)
         return low;
     }
 
-    private readonly record struct Entry(int MainOffset, int Sub, ushort KeyOffset, ushort KeyLength)
+    private readonly record struct Entry(int MainOffset, int Sub, ushort KeyOffset, byte KeyLength, bool IsTombstone)
     {
         public const int Size = 12;
     }

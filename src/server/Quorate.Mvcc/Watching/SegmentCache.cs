@@ -45,7 +45,7 @@ internal sealed class SegmentCache(Func<long> limit)
         lock (_lock)
         {
             _scanned = end.CompareTo(_scanned) > 0 ? end : _scanned;
-            if (segment is not null && AtOrAfter(segment.Start)?.Start != segment.Start)
+            if (segment is not null && AtOrAfter(segment.Start)?.Start.CompareTo(segment.Start) != 0)
             {
                 _segments.Insert(FirstAfter(segment.Start), segment);
                 Bytes += segment.Bytes;

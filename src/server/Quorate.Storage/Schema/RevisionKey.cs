@@ -13,20 +13,23 @@ public static class RevisionKey
     public const int Length = 17;
     public const int TombstoneLength = 18;
 
-    public static byte[] Encode(long main, long sub, bool isTombstone) =>
-        Encode(new byte[isTombstone ? TombstoneLength : Length], 0, main, sub, isTombstone).Array!;
-
-    /// <summary>Writes a key into a buffer, and returns the part that it takes.</summary>
-    internal static ArraySegment<byte> Encode(byte[] buffer, int offset, long main, long sub, bool isTombstone)
+    public static byte[] Encode(long main, long sub, bool isTombstone)
     {
-        var key = new ArraySegment<byte>(buffer, offset, isTombstone ? TombstoneLength : Length);
+        var key = new byte[isTombstone ? TombstoneLength : Length];
+        Write(key, main, sub, isTombstone);
+        return key;
+    }
+
+    /// <summary>Writes a whole key, and returns its length.</summary>
+    internal static int Write(Span<byte> key, long main, long sub, bool isTombstone)
+    {
         Write(key, main, sub);
         if (isTombstone)
         {
             key[Length] = (byte)'t';
         }
 
-        return key;
+        return isTombstone ? TombstoneLength : Length;
     }
 
     /// <summary>Writes the first 17 bytes of a key: the revision without the mark of a deletion.</summary>
