@@ -154,6 +154,12 @@ public interface IMember
     /// </summary>
     Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation);
 
+    /// <summary>
+    /// The same for many leases, with one quorum round. Returns their TTLs, with 0 for each that must be renewed by itself.
+    /// </summary>
+    internal Task<long[]> RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
+        Task.FromResult(new long[ids.Length]);
+
     Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation);
 
     /// <summary>Commits everything applied so far, and opens a view of the database with it. The caller disposes it.</summary>

@@ -83,10 +83,12 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
             read.Confirmed = now;
         }
 
-        if (node.Role == RaftRole.Leader && state.Index > waiters.Applied && done.Exists(read => read.OnlyLease is not null))
+        if (node.Role == RaftRole.Leader && state.Index > waiters.Applied && done.Exists(read => read.IsForLeases))
         {
             HashSet<long> revoked = FindUnappliedRevocations();
-            waiters.Add(0, done.FindAll(read => read.OnlyLease is { } lease && !revoked.Contains(lease)));
+            List<PendingRead> renewals = done.FindAll(read => read.IsForLeases);
+            renewals.ForEach(read => read.Revoked = revoked);
+            waiters.Add(0, renewals);
             done.RemoveAll(read => read.IsFinished);
         }
 

@@ -6,8 +6,11 @@ internal sealed class PendingRead : PendingCall
     /// <summary>Time limit for waiting for the applier; null if only the limit of the whole request applies.</summary>
     public TimeSpan? ApplyLimit { get; init; }
 
-    /// <summary>If set, the read only asks whether this lease still exists, and waits for no entry but its revocation.</summary>
-    public long? OnlyLease { get; init; }
+    /// <summary>Whether the read only asks which leases still exist. A leader then does not wait for its applier.</summary>
+    public bool IsForLeases { get; init; }
+
+    /// <summary>For such a read, the leases whose revocation is committed but may be unapplied; null for none.</summary>
+    public HashSet<long>? Revoked { get; set; }
 
     /// <summary>Timestamp at which the index to wait for was known. Since then, the read waits only for the applier.</summary>
     public long? Confirmed { get; set; }

@@ -31,10 +31,19 @@ internal sealed class LeaseCheckpoints(MemberContext local, Lessor leases, Propo
     {
         lock (_lock)
         {
+            return MustClear(id, ttl, term) ? ProposeAsync([(id, 0)], term) : Task.FromResult(true);
+        }
+    }
+
+    /// <summary>Whether a checkpoint could undo the renewal that was just made.</summary>
+    public bool MustClear(long id, long ttl, ulong term)
+    {
+        lock (_lock)
+        {
             // A checkpoint may be in flight. Before the first of a term, peers may have one that this member lost in a restart.
             bool isInDoubt = local.Options.LeaseCheckpoint && ttl > _interval.TotalSeconds
                 && !(_newest.Term == term && _newest.IsApplied is { IsCompletedSuccessfully: true, Result: true });
-            return isInDoubt || leases.HasCheckpoint(id) ? ProposeAsync([(id, 0)], term) : Task.FromResult(true);
+            return isInDoubt || leases.HasCheckpoint(id);
         }
     }
 

@@ -10,7 +10,8 @@ namespace Quorate.Replication.Requests;
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
 internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseCheckpoints checkpoints, ReadBarrier reads)
 {
-    private const string RenewPath = "/leases";
+    public const string RenewPath = "/leases";
+
     private const string LookUpPath = "/leases/internal";
 
     private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(50);
@@ -18,14 +19,25 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly LeaderLocator _leader = new(local);
+    private readonly RenewalForwarder _forwarder = new(local);
 
-    public async Task<long> RenewAsync(long id, CancellationToken cancellation) => await OnLeaderAsync(
-        () => RenewLocalAsync(id, cancellation), RenewPath, () => new LeaseKeepAliveRequest { ID = id }.ToByteArray(),
-        body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : null,
-        cancellation).ConfigureAwait(false) ?? 0;
+    public async Task<long> RenewAsync(long id, CancellationToken cancellation)
+    {
+        long started = _time.GetTimestamp();
+        if (_forwarder.IsAvailable && leases.Exists(id)
+            && await _forwarder.RenewAsync(id, cancellation).ConfigureAwait(false) is not RenewalBatch.Undecided and long ttl)
+        {
+            return ttl;
+        }
+
+        return await OnLeaderAsync(started,
+            () => RenewLocalAsync(id, cancellation), RenewPath, () => new LeaseKeepAliveRequest { ID = id }.ToByteArray(),
+            body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : null,
+            cancellation).ConfigureAwait(false) ?? 0;
+    }
 
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
-        await OnLeaderAsync(() => LocalTimeToLiveAsync(id, withKeys, cancellation), LookUpPath,
+        await OnLeaderAsync(_time.GetTimestamp(), () => LocalTimeToLiveAsync(id, withKeys, cancellation), LookUpPath,
             () => LeaseInternal.EncodeRequest(id, withKeys), body => LeaseInternal.DecodeResponse(body), cancellation)
             .ConfigureAwait(false) ?? Unknown(id);
 
@@ -35,15 +47,9 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
         // Renew on arrival too, so that the lease does not expire during the wait. An unknown one may have an unapplied grant.
         bool isKnown = leases.IsPrimary && leases.Renew(id, out _) is not null;
-        try
+        if (await ConfirmAsync(mustApply: !isKnown, cancellation).ConfigureAwait(false) is { } revoked && revoked.Contains(id))
         {
-            // A former leader must not confirm a lease that the new leader may have ended.
-            long? only = isKnown && _options.FastLeaseKeepAlive ? id : null;
-            await reads.WaitBrieflyAsync(only, cancellation).ConfigureAwait(false);
-        }
-        catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
-        {
-            throw new NotPrimaryException();
+            await ConfirmAsync(mustApply: true, cancellation).ConfigureAwait(false);
         }
 
         long? ttl;
@@ -58,6 +64,23 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
             : throw new NotPrimaryException();
     }
 
+    /// <inheritdoc cref="IMember.RenewLocalLeasesAsync"/>
+    public async Task<long[]> RenewLocalAsync(long[] ids, CancellationToken cancellation)
+    {
+        ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();
+        bool isPrimary = leases.IsPrimary;
+        if (isPrimary)
+        {
+            Array.ForEach(ids, id => leases.Renew(id, out _));
+        }
+
+        HashSet<long>? revoked = await ConfirmAsync(mustApply: !isPrimary, cancellation).ConfigureAwait(false);
+        return Array.ConvertAll(ids, id =>
+            revoked?.Contains(id) != true && leases.Renew(id, out _) is { } ttl && !checkpoints.MustClear(id, ttl, term)
+                ? ttl
+                : RenewalBatch.Undecided);
+    }
+
     public async Task<LeaseTimeToLiveResponse> LocalTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation)
     {
         if (!local.IsLeader)
@@ -65,7 +88,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
             throw new NotPrimaryException();
         }
 
-        await reads.WaitBrieflyAsync(null, cancellation).ConfigureAwait(false);
+        await reads.WaitBrieflyAsync(cancellation).ConfigureAwait(false);
         if (!leases.IsPrimary)
         {
             throw EtcdErrors.LeaderChanged;
@@ -87,11 +110,32 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
-    /// <summary>Runs a call here or on the leader, and retries it while leaders change. Null is an unknown lease.</summary>
-    private async Task<T?> OnLeaderAsync<T>(Func<Task<T>> runHere, string path, Func<byte[]> encode, Func<byte[], T> decode,
-        CancellationToken cancellation)
+    /// <summary>
+    /// Waits for a quorum, because a former leader must not confirm a lease that the new leader may have ended. Returns the
+    /// leases whose revocation may still be unapplied; null for none.
+    /// </summary>
+    private async ValueTask<HashSet<long>?> ConfirmAsync(bool mustApply, CancellationToken cancellation)
     {
-        long started = _time.GetTimestamp();
+        try
+        {
+            if (!mustApply && _options.FastLeaseKeepAlive)
+            {
+                return await reads.FindRevokedLeasesAsync(cancellation).ConfigureAwait(false);
+            }
+
+            await reads.WaitBrieflyAsync(cancellation).ConfigureAwait(false);
+            return null;
+        }
+        catch (EtcdException error) when (error.Kind != EtcdErrorKind.TimedOutWaitingForApply)
+        {
+            throw new NotPrimaryException();
+        }
+    }
+
+    /// <summary>Runs a call here or on the leader, and retries it while leaders change. Null is an unknown lease.</summary>
+    private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere, string path, Func<byte[]> encode,
+        Func<byte[], T> decode, CancellationToken cancellation)
+    {
         TimeSpan left = _options.RequestTimeout;
         while (left > TimeSpan.Zero)
         {

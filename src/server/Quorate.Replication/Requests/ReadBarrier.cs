@@ -21,15 +21,23 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     private readonly Inbox _inbox = local.Inbox;
 
     /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>
-    public ValueTask WaitAsync(CancellationToken cancellation) => Enqueue(null, null, null, cancellation)?.Done ?? default;
+    public ValueTask WaitAsync(CancellationToken cancellation) => Enqueue(null, false, null, cancellation)?.Done ?? default;
 
     /// <inheritdoc cref="Server.Replication.IMember.BeginReadBarrier"/>
     public ValueTask<object> Begin(ICall? call, CancellationToken cancellation) =>
-        Enqueue(null, null, call, cancellation)?.Result ?? default;
+        Enqueue(null, false, call, cancellation)?.Result ?? default;
 
     /// <summary>The same, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if applying takes over a second.</summary>
-    public ValueTask WaitBrieflyAsync(long? onlyLease, CancellationToken cancellation) =>
-        Enqueue(s_applyLimit, onlyLease, null, cancellation)?.Done ?? default;
+    public ValueTask WaitBrieflyAsync(CancellationToken cancellation) =>
+        Enqueue(s_applyLimit, false, null, cancellation)?.Done ?? default;
+
+    /// <summary>The same, but a leader does not wait for its applier. Returns <see cref="PendingRead.Revoked"/>.</summary>
+    public async ValueTask<HashSet<long>?> FindRevokedLeasesAsync(CancellationToken cancellation)
+    {
+        PendingRead? read = Enqueue(s_applyLimit, true, null, cancellation);
+        await (read?.Done ?? default).ConfigureAwait(false);
+        return read?.Revoked;
+    }
 
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
 
@@ -40,7 +48,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     public Task CatchUpAsync(CancellationToken cancellation) => WaitAppliedAsync(_state.Committed, s_applyLimit, cancellation);
 
     /// <summary>Returns null if the local state can be read at once.</summary>
-    private PendingRead? Enqueue(TimeSpan? applyLimit, long? onlyLease, ICall? call, CancellationToken cancellation)
+    private PendingRead? Enqueue(TimeSpan? applyLimit, bool isForLeases, ICall? call, CancellationToken cancellation)
     {
         if (_state.CanReadLocally)
         {
@@ -63,7 +71,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
             Call = call,
             Cancellation = cancellation,
             ApplyLimit = applyLimit,
-            OnlyLease = onlyLease,
+            IsForLeases = isForLeases,
         };
         batcher.Add(read);
         _inbox.Wake();

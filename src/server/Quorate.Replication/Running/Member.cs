@@ -258,6 +258,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation) =>
         _parts.Leases.RenewLocalAsync(id, cancellation);
 
+    Task<long[]> IMember.RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
+        _parts.Leases.RenewLocalAsync(ids, cancellation);
+
     public Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         _parts.Leases.LocalTimeToLiveAsync(id, withKeys, cancellation);
 

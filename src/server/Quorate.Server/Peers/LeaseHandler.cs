@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
+using Quorate.Replication.Requests;
 using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttp;
 
@@ -11,7 +12,50 @@ namespace Quorate.Server.Peers;
 /// <summary>Requests about leases that followers forward to the leader (spec 04 §4.6).</summary>
 internal sealed class LeaseHandler(IMember member)
 {
-    public async Task RenewLeaseAsync(HttpContext context)
+    private const string Malformed = "error unmarshalling request";
+
+    public Task RenewLeaseAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
+    {
+        LeaseKeepAliveRequest request = LeaseKeepAliveRequest.Parser.ParseFrom(body);
+        long? ttl = await member.RenewLocalLeaseAsync(request.ID, context.RequestAborted);
+        if (ttl is null)
+        {
+            await ErrorAsync(context, 404, "lease not found");
+            return;
+        }
+
+        await WriteProtobufAsync(context, new LeaseKeepAliveResponse { ID = request.ID, TTL = ttl.Value });
+    });
+
+    public Task RenewLeasesAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
+    {
+        if (RenewalBatch.Decode(body) is not { } ids)
+        {
+            await ErrorAsync(context, 400, Malformed);
+            return;
+        }
+
+        long[] ttls = await member.RenewLocalLeasesAsync(ids, context.RequestAborted);
+        await WriteAsync(context, "application/octet-stream", RenewalBatch.Encode(ttls));
+    });
+
+    public Task LeaseTimeToLiveAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 500, async body =>
+    {
+        LeaseTimeToLiveRequest request = LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest
+            ?? new LeaseTimeToLiveRequest();
+        LeaseTimeToLiveResponse response = await member.LocalLeaseTimeToLiveAsync(request.ID, request.Keys,
+            context.RequestAborted);
+        if (response.TTL == -1 && response.GrantedTTL == 0)
+        {
+            await ErrorAsync(context, 404, "lease not found");
+            return;
+        }
+
+        response.Header = new ResponseHeader();
+        await WriteProtobufAsync(context, new LeaseInternalResponse { LeaseTimeToLiveResponse = response });
+    });
+
+    private static async Task ServeAsync(HttpContext context, int notLeaderStatus, Func<byte[], Task> respond)
     {
         if (await ReadLeaseBodyAsync(context) is not { } body)
         {
@@ -20,59 +64,15 @@ internal sealed class LeaseHandler(IMember member)
 
         try
         {
-            LeaseKeepAliveRequest request = LeaseKeepAliveRequest.Parser.ParseFrom(body);
-            long? ttl = await member.RenewLocalLeaseAsync(request.ID, context.RequestAborted);
-            if (ttl is null)
-            {
-                await ErrorAsync(context, 404, "lease not found");
-                return;
-            }
-
-            await WriteProtobufAsync(context, new LeaseKeepAliveResponse { ID = request.ID, TTL = ttl.Value });
+            await respond(body);
         }
         catch (InvalidProtocolBufferException)
         {
-            await ErrorAsync(context, 400, "error unmarshalling request");
+            await ErrorAsync(context, 400, Malformed);
         }
         catch (NotPrimaryException error)
         {
-            await ErrorAsync(context, 400, error.Message);
-        }
-        catch (EtcdException)
-        {
-            await ErrorAsync(context, 408, "waiting for node to catch up its applied index has timed out");
-        }
-    }
-
-    public async Task LeaseTimeToLiveAsync(HttpContext context)
-    {
-        if (await ReadLeaseBodyAsync(context) is not { } body)
-        {
-            return;
-        }
-
-        try
-        {
-            LeaseTimeToLiveRequest request = LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest
-                ?? new LeaseTimeToLiveRequest();
-            LeaseTimeToLiveResponse response = await member.LocalLeaseTimeToLiveAsync(request.ID, request.Keys,
-                context.RequestAborted);
-            if (response.TTL == -1 && response.GrantedTTL == 0)
-            {
-                await ErrorAsync(context, 404, "lease not found");
-                return;
-            }
-
-            response.Header = new ResponseHeader();
-            await WriteProtobufAsync(context, new LeaseInternalResponse { LeaseTimeToLiveResponse = response });
-        }
-        catch (InvalidProtocolBufferException)
-        {
-            await ErrorAsync(context, 400, "error unmarshalling request");
-        }
-        catch (NotPrimaryException error)
-        {
-            await ErrorAsync(context, 500, error.Message);
+            await ErrorAsync(context, notLeaderStatus, error.Message);
         }
         catch (EtcdException)
         {
@@ -100,9 +100,12 @@ internal sealed class LeaseHandler(IMember member)
         return null;
     }
 
-    private static async Task WriteProtobufAsync(HttpContext context, IMessage message)
+    private static Task WriteProtobufAsync(HttpContext context, IMessage message) =>
+        WriteAsync(context, "application/protobuf", message.ToByteArray());
+
+    private static async Task WriteAsync(HttpContext context, string type, byte[] body)
     {
-        context.Response.ContentType = "application/protobuf";
-        await context.Response.Body.WriteAsync(message.ToByteArray(), context.RequestAborted);
+        (context.Response.ContentType, context.Response.ContentLength) = (type, body.Length);
+        await context.Response.Body.WriteAsync(body, context.RequestAborted);
     }
 }

@@ -4,6 +4,7 @@ using System.Text;
 using Microsoft.AspNetCore.Http;
 using Quorate.Replication;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
 using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttp;
 
@@ -65,6 +66,7 @@ public sealed class PeerEndpoints
             "/members" => _cluster.GetMembersAsync(context),
             "/version" => GetVersionAsync(context),
             "/leases" => _leases.RenewLeaseAsync(context),
+            RenewalBatch.Path => _leases.RenewLeasesAsync(context),
             "/leases/internal" => _leases.LeaseTimeToLiveAsync(context),
             "/downgrade/enabled" => _cluster.DowngradeEnabledAsync(context),
             "/members/hashkv" => _cluster.HashAsync(context),

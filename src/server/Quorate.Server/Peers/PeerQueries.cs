@@ -6,6 +6,7 @@ using System.Text.Json;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -27,6 +28,9 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
 
     /// <summary>The reason for each URL at which the last request has failed.</summary>
     private readonly ConcurrentDictionary<string, Exception> _failures = new();
+
+    /// <summary>Each renewal outside a batch takes a connection. They must leave enough for the other requests.</summary>
+    private readonly SemaphoreSlim _renewals = new(256);
 
     public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
         urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
@@ -59,16 +63,26 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             return bool.Parse(Encoding.UTF8.GetString(body));
         }, _ => null, cancellation);
 
-    public Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] request, CancellationToken cancellation)
+    public async Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] request, CancellationToken cancellation)
     {
-        var query = new Query(HttpMethod.Post, path, Timeout.InfiniteTimeSpan) { Body = ("application/protobuf", request) };
-        return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
+        string type = path == RenewalBatch.Path ? "application/octet-stream" : "application/protobuf";
+        var query = new Query(HttpMethod.Post, path, Timeout.InfiniteTimeSpan) { Body = (type, request) };
+        SemaphoreSlim? slots = path == LeaseRequests.RenewPath ? _renewals : null;
+        await (slots?.WaitAsync(cancellation) ?? Task.CompletedTask).ConfigureAwait(false);
+        try
         {
-            HttpStatusCode.OK => body,
-            HttpStatusCode.NotFound => null,
-            HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
-            _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
-        }, failure => throw failure, cancellation);
+            return await AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
+            {
+                HttpStatusCode.OK => body,
+                HttpStatusCode.NotFound => null,
+                HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
+                _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
+            }, failure => throw failure, cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            slots?.Release();
+        }
     }
 
     public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)

@@ -86,8 +86,10 @@ public sealed class LeasePromiseTests
         Assert.False(leader.Running.Leases.Exists(Id));
     }
 
-    [Fact]
-    public void A_checkpoint_in_flight_does_not_undo_a_renewal()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_checkpoint_in_flight_does_not_undo_a_renewal(bool isForwarded)
     {
         VirtualMember leader = Start(WithCheckpoints);
         Grant(Id, ttl: 30);
@@ -97,7 +99,7 @@ public sealed class LeasePromiseTests
         _cluster.Loses = message => message.Entries.Count > 0 && (isInFlight = true);
         _cluster.Until(() => isInFlight);
 
-        Task<long> renewal = Renew(leader);
+        Task<long> renewal = Renew(isForwarded ? Followers[0] : leader);
         _cluster.Settle();
         _cluster.Loses = null;
 

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -243,11 +244,29 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) => Task.FromResult<bool?>(
         cluster.Find(member.Id) is { Member: { } running } ? running.Cluster.DowngradeTarget is not null : null);
 
+    /// <summary>The path of each request about leases that this member has sent to a leader.</summary>
+    public List<string> LeasePosts { get; } = [];
+
     public async Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] body, CancellationToken cancellation)
     {
         if (cluster.Find(leader.Id) is not { Member: { } running, IsConnected: true } || !IsConnected)
         {
             throw new HttpRequestException("unreachable");
+        }
+
+        LeasePosts.Add(path);
+        if (path == RenewalBatch.Path)
+        {
+            try
+            {
+                return cluster.Find(leader.Id).ImitatesGo ? null : RenewalBatch.Encode(await ((IMember)running)
+                    .RenewLocalLeasesAsync(RenewalBatch.Decode(body)!, cancellation).WaitAsync(cancellation)
+                    .ConfigureAwait(false));
+            }
+            catch (Mvcc.Leasing.NotPrimaryException error)
+            {
+                throw new HttpRequestException(error.Message);
+            }
         }
 
         if (path == "/leases")

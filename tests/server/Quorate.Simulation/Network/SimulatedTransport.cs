@@ -3,6 +3,7 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
@@ -258,7 +259,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         IMember other = await ReachAsync(leader.Id, cancellation);
         try
         {
-            return path == "/leases" ? await RenewAsync(other, body, cancellation) : await LookUpAsync(other, body, cancellation);
+            return path switch
+            {
+                RenewalBatch.Path =>
+                    RenewalBatch.Encode(await other.RenewLocalLeasesAsync(RenewalBatch.Decode(body)!, cancellation)),
+                LeaseRequests.RenewPath => await RenewAsync(other, body, cancellation),
+                _ => await LookUpAsync(other, body, cancellation),
+            };
         }
         catch (NotPrimaryException error)
         {

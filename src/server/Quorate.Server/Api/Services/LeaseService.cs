@@ -1,6 +1,8 @@
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
+using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
@@ -12,6 +14,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 {
     private const long GrantCost = 64;
     private const int KeysInStep = 256;
+
+    private readonly RequestPipeline _renewals = new();
 
     public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>
         RunAsync(context, async () =>
@@ -51,32 +55,12 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         return response;
     });
 
-    public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+    public override Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
         IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
     {
         services.CheckCall(context);
-        while (await NextAsync(requestStream, context.CancellationToken).ConfigureAwait(false))
-        {
-            services.Member.Divergence.ThrowIfFound();
-            using System.Diagnostics.Activity? span = RequestSpans.Begin(requestStream.Current);
-            long id = requestStream.Current.ID;
-            if (services.Member.Auth.IsEnabled)
-            {
-                AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-                services.Member.Auth.CheckCaller(caller);
-                await CheckKeysAsync(context, caller, id).ConfigureAwait(false);
-            }
-
-            ResponseHeader header = services.Header();
-            long ttl = await services.Member.RenewLeaseAsync(id, context.CancellationToken).ConfigureAwait(false);
-            if (ttl > 0 && services.Member.IsLeader)
-            {
-                services.Member.Options.Metrics.LeasesRenewed.Add();
-            }
-
-            var response = new LeaseKeepAliveResponse { Header = header, ID = id, TTL = ttl };
-            await responseStream.WriteAsync(response, context.CancellationToken).ConfigureAwait(false);
-        }
+        return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation), responseStream,
+            (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 
     public override Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context) =>
@@ -147,17 +131,44 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         }
     }
 
-    private async Task<bool> NextAsync(IAsyncStreamReader<LeaseKeepAliveRequest> requests, CancellationToken cancellation)
+    private async Task<Task<LeaseKeepAliveResponse>?> StartRenewalAsync(IAsyncStreamReader<LeaseKeepAliveRequest> requests,
+        ServerCallContext context, CancellationToken cancellation)
     {
         try
         {
-            return await requests.MoveNext(cancellation).ConfigureAwait(false);
+            if (!await requests.MoveNext(cancellation).ConfigureAwait(false))
+            {
+                return null;
+            }
         }
         catch (RpcException)
         {
             services.Member.Options.Metrics.CountStreamFailure("lease-keepalive", "receive");
             throw;
         }
+
+        services.Member.Divergence.ThrowIfFound();
+        if (services.Member.Auth.IsEnabled)
+        {
+            AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+            services.Member.Auth.CheckCaller(caller);
+            await CheckKeysAsync(context, caller, requests.Current.ID).ConfigureAwait(false);
+        }
+
+        return RenewAsync(requests.Current, cancellation);
+    }
+
+    private async Task<LeaseKeepAliveResponse> RenewAsync(LeaseKeepAliveRequest request, CancellationToken cancellation)
+    {
+        using System.Diagnostics.Activity? span = RequestSpans.Begin(request);
+        ResponseHeader header = services.Header();
+        long ttl = await services.Member.RenewLeaseAsync(request.ID, cancellation).ConfigureAwait(false);
+        if (ttl > 0 && services.Member.IsLeader)
+        {
+            services.Member.Options.Metrics.LeasesRenewed.Add();
+        }
+
+        return new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl };
     }
 
     private async Task<T> RunAsync<T>(ServerCallContext context, Func<Task<T>> call)

@@ -1,0 +1,129 @@
+using Grpc.Core;
+using Quorate.Fairness;
+
+namespace Quorate.Http.Rpc;
+
+/// <summary>
+/// Serves streams that get one response per request, in order. It reads ahead, so that the requests of a stream wait for the
+/// cluster together. It is thread-safe.
+/// </summary>
+/// <param name="window">The number of requests in progress, which the streams that read ahead share equally.</param>
+internal sealed class RequestPipeline(int window = 4096)
+{
+    /// <summary>The approximate memory of a request in progress, in bytes.</summary>
+    private const int RequestSize = 1024;
+
+    /// <summary>A stream can always have this many requests in progress, so a shortage of memory only slows it down.</summary>
+    private const int FreeRequests = 2;
+
+    private const int MinShare = 16;
+
+    private static readonly WriteOptions s_more = new(WriteFlags.BufferHint);
+    private static readonly WriteOptions s_last = new();
+
+    private int _streamsAhead;
+
+    /// <summary>Serves a stream until it ends. An error is thrown after the responses to all earlier requests.</summary>
+    /// <param name="startNext">
+    /// Reads, checks and starts the next request, and returns the task of its response; null after the last one. Calls do not
+    /// overlap.
+    /// </param>
+    public async Task RunAsync<T>(Func<CancellationToken, Task<Task<T>?>> startNext, IServerStreamWriter<T> responses,
+        CallMemory memory, CancellationToken cancellation)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        var pending = new Queue<Task<T>>(1);
+        Task<Task<T>?>? next = null;
+        int ahead = 0;
+        try
+        {
+            while (true)
+            {
+                if (pending.TryPeek(out Task<T>? first) && first.IsCompleted)
+                {
+                    T response = await pending.Dequeue().ConfigureAwait(false);
+                    responses.WriteOptions = pending.TryPeek(out first) && first.IsCompletedSuccessfully ? s_more : s_last;
+                    await responses.WriteAsync(response, cancellation).ConfigureAwait(false);
+                    Release(memory, ref ahead, keep: Math.Max(pending.Count - 1, 0));
+                    continue;
+                }
+
+                if (first is null)
+                {
+                    pending.TrimExcess(1);
+                    if (await (next ?? startNext(ending.Token)).ConfigureAwait(false) is not { } only)
+                    {
+                        return;
+                    }
+
+                    pending.Enqueue(only);
+                    next = null;
+                    continue;
+                }
+
+                next ??= startNext(ending.Token);
+                bool isReading = !next.IsCompleted;
+                if (!isReading && next is { IsCompletedSuccessfully: true, Result: { } started } && TryReserve(memory, ref ahead))
+                {
+                    pending.Enqueue(started);
+                    next = null;
+                    continue;
+                }
+
+                Task progress = isReading ? Task.WhenAny(first, next) : first;
+                await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (ahead > 0)
+                {
+                    // Requests arrive and finish in groups. Let the rest of the group follow, so that one write has all of it.
+                    await Task.Yield();
+                }
+            }
+        }
+        finally
+        {
+            if (pending.Count > 0 || next is not (null or { IsCanceled: true }))
+            {
+                await ending.CancelAsync().ConfigureAwait(false);
+                await Task.WhenAll([.. pending, FinishAsync(next)]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            Release(memory, ref ahead, keep: 0);
+        }
+    }
+
+    private static async Task FinishAsync<T>(Task<Task<T>?>? next)
+    {
+        if (next is not null && await next.ConfigureAwait(false) is { } started)
+        {
+            await started.ConfigureAwait(false);
+        }
+    }
+
+    private bool TryReserve(CallMemory memory, ref int ahead)
+    {
+        int share = Math.Max(window / Math.Max(Volatile.Read(ref _streamsAhead), 1), MinShare);
+        if (ahead + FreeRequests >= share || !memory.TryCharge(RequestSize, memory.Account.Budget.StreamHeadroom))
+        {
+            return false;
+        }
+
+        if (ahead++ == 0)
+        {
+            Interlocked.Increment(ref _streamsAhead);
+        }
+
+        return true;
+    }
+
+    private void Release(CallMemory memory, ref int ahead, int keep)
+    {
+        if (ahead > keep)
+        {
+            memory.Release((long)(ahead - keep) * RequestSize);
+            if ((ahead = keep) == 0)
+            {
+                Interlocked.Decrement(ref _streamsAhead);
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+using Quorate.Protocol;
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>
+/// Sends the renewals of all clients of a follower to the leader. Those that arrive while requests are in flight share the next
+/// <see cref="RenewalBatch"/>. Any thread may use it.
+/// </summary>
+internal sealed class RenewalForwarder(MemberContext local)
+{
+    /// <summary>More than one, so that a stuck connection does not stop all renewals.</summary>
+    private const int MaxSenders = 2;
+
+    private readonly LeaderLocator _leader = new(local);
+    private readonly Lock _lock = new();
+    private readonly Queue<Renewal> _waiting = [];
+    private int _senders;
+    private ulong _termWithoutBatches;
+
+    /// <summary>False on the leader, and once the leader has turned out to run etcd or an older release.</summary>
+    public bool IsAvailable =>
+        !local.IsLeader && !local.Ending.IsCancellationRequested && Volatile.Read(ref _termWithoutBatches) != local.State.Term;
+
+    /// <summary>Returns the TTL in seconds, or <see cref="RenewalBatch.Undecided"/>.</summary>
+    public async Task<long> RenewAsync(long id, CancellationToken cancellation)
+    {
+        var renewal = new Renewal(id);
+        bool isSender;
+        lock (_lock)
+        {
+            _waiting.Enqueue(renewal);
+            isSender = _senders < MaxSenders;
+            _senders += isSender ? 1 : 0;
+        }
+
+        if (isSender)
+        {
+            local.Supervisor.Observe("renewals", SendAllAsync());
+        }
+
+        try
+        {
+            return await renewal.Task.WaitAsync(local.Options.RequestTimeout, local.Options.Time, cancellation)
+                .ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw local.LeaderId == 0 ? EtcdErrors.NoLeader : EtcdErrors.TimedOut;
+        }
+        finally
+        {
+            // A lease must not be extended later for a client that has left.
+            renewal.TrySetResult(RenewalBatch.Undecided);
+        }
+    }
+
+    private async Task SendAllAsync()
+    {
+        List<Renewal> batch = [];
+        try
+        {
+            while (Refill(batch))
+            {
+                CancellationToken nextLeader = local.NextLeader;
+                if (await TrySendAsync([.. batch.Select(each => each.Id)], nextLeader).ConfigureAwait(false) is not { } ttls)
+                {
+                    await _leader.PauseAsync(nextLeader, CancellationToken.None).ConfigureAwait(false);
+                    continue;
+                }
+
+                for (int index = 0; index < ttls.Length; index++)
+                {
+                    batch[index].TrySetResult(ttls[index]);
+                }
+            }
+        }
+        catch
+        {
+            lock (_lock)
+            {
+                _senders--;
+            }
+
+            batch.ForEach(each => each.TrySetResult(RenewalBatch.Undecided));
+            throw;
+        }
+    }
+
+    /// <summary>Replaces finished renewals with waiting ones. Returns false, which ends the sender, if none are left.</summary>
+    private bool Refill(List<Renewal> batch)
+    {
+        batch.RemoveAll(each => each.Task.IsCompleted);
+        lock (_lock)
+        {
+            while (_waiting.TryPeek(out Renewal? next) && (next.Task.IsCompleted || batch.Count < RenewalBatch.MaxLeases))
+            {
+                if (!_waiting.Dequeue().Task.IsCompleted)
+                {
+                    batch.Add(next);
+                }
+            }
+
+            _senders -= batch.Count == 0 ? 1 : 0;
+            return batch.Count > 0;
+        }
+    }
+
+    /// <summary>Returns the outcome for each lease; null if the attempt must be repeated.</summary>
+    private async Task<long[]?> TrySendAsync(long[] ids, CancellationToken nextLeader)
+    {
+        ulong term = local.State.Term;
+        if (!IsAvailable)
+        {
+            return new long[ids.Length];
+        }
+
+        if (!local.Cluster.Members.TryGetValue(local.LeaderId, out ClusterMember? leader))
+        {
+            return null;
+        }
+
+        try
+        {
+            using var limit = new CancellationTokenSource(local.Options.RequestTimeout, local.Options.Time);
+            using var any = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, local.Ending, nextLeader);
+            byte[]? body = await local.Transport.PostLeaseAsync(leader, RenewalBatch.Path, RenewalBatch.Encode(ids), any.Token)
+                .ConfigureAwait(false);
+            if (RenewalBatch.Decode(body) is { } ttls && ttls.Length == ids.Length)
+            {
+                return ttls;
+            }
+
+            Volatile.Write(ref _termWithoutBatches, term);
+            return new long[ids.Length];
+        }
+        catch (Exception error) when (error is HttpRequestException or IOException or EtcdException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+
+    private sealed class Renewal(long id) : TaskCompletionSource<long>
+    {
+        public long Id => id;
+    }
+}
