@@ -12,6 +12,7 @@ namespace Quorate.Http.Callers;
 internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
 {
     private CancellationTokenSource? _ended;
+    private CancellationTokenSource? _stopping;
     private long _proposed;
     private long _committed;
     private long _applied;
@@ -53,6 +54,12 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
     public bool IsCancelled => IsAborted || (timeout is not null && TimeLeft <= TimeSpan.Zero);
 
+    /// <summary>
+    /// Cancelled when the server drains the connection of a stream. A handler that outlives its requests must end then. Others
+    /// learn it from their next read.
+    /// </summary>
+    public CancellationToken Stopping => StoppingSource.Token;
+
     public bool RespondsQuickly { get; set; }
 
     /// <summary>Whether a write of the call was applied. A shortage of memory then loses only the response.</summary>
@@ -75,6 +82,8 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     protected sealed override WriteOptions? WriteOptionsCore { get; set; }
 
     protected sealed override AuthContext AuthContextCore => new(null, []);
+
+    private CancellationTokenSource StoppingSource => LazyInitializer.EnsureInitialized(ref _stopping, static () => new());
 
     private TimeSpan TimeLeft => timeout!.Value - Stopwatch.GetElapsedTime(Start);
 
@@ -132,6 +141,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
 
     /// <summary>Raises <see cref="Progressed"/>.</summary>
     public void NoteProgress() => Progressed?.Invoke();
+
+    /// <summary>Cancels <see cref="Stopping"/>.</summary>
+    public void NoteStopping() => StoppingSource.Cancel();
 
     public virtual void Dispose() => _ended?.Dispose();
 

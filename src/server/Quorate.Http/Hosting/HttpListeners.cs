@@ -95,6 +95,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
         });
         addServices?.Invoke(builder.Services);
         WebApplication application = builder.Build();
+        application.Use(HalfClose.HandleAsync);
         map(application);
         return application;
     }
@@ -202,6 +203,10 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
                 }
 
                 takeHttp2?.Invoke(endpoint);
+                if (kind is not (ListenerKind.Peer or ListenerKind.Interim))
+                {
+                    endpoint.Use(next => connection => HalfClose.ServeAsync(connection, next));
+                }
             }
 
             if (IsForClients(kind))

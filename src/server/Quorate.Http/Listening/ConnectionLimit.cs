@@ -76,8 +76,11 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
     /// <summary>Records that a connection has ended.</summary>
     public void Leave() => Interlocked.Decrement(ref _open);
 
-    public void LeaveWhenClosed(ConnectionContext connection) =>
+    public void LeaveWhenClosed(ConnectionContext connection)
+    {
+        connection.Features.Set(this);
         connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
+    }
 
     private static long FitNow(bool hasTls) => FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls);
 

@@ -53,6 +53,7 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
     {
         if (Observer.StoppedStatus is { } status)
         {
+            stream.Call?.NoteStopping();
             (stream.State as RequestQueue<TRequest>)?.End(new RpcException(status));
         }
     }

@@ -6,6 +6,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Listening;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Protocol.Json;
@@ -105,7 +106,11 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         {
             http.Response.ContentType = "application/json";
             http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
-            if (!Recorder.IsUnary)
+            if (Recorder.IsUnary)
+            {
+                HalfClose.KeepResponse(http);
+            }
+            else
             {
                 MessageChunks.BeginBody(http);
             }

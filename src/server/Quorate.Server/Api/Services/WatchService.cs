@@ -37,9 +37,10 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)
     {
         CancellationToken full = services.Member.Options.Disk?.Wait.Began ?? default;
+        CancellationToken stopping = (context as ClientCall)?.Stopping ?? default;
         using LeaderLoss.Subscription leader = CallMetadata.WantsLeader(context) ? _leaderLoss.Subscribe() : default;
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(
-            context.CancellationToken, services.Member.Divergence.Found, full, leader.Lost);
+            context.CancellationToken, services.Member.Divergence.Found, full, leader.Lost, stopping);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         services.CheckCall(context);
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
@@ -84,6 +85,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         {
             _ when full.IsCancellationRequested => SpaceWait.StreamError,
             _ when leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
+            _ when stopping.IsCancellationRequested =>
+                new EtcdException(StatusCode.Unavailable, EtcdErrors.ServerStopped.Message),
             { } error => error,
             _ when CallMetadata.IsOverdue(context) => new OperationCanceledException(),
             _ => EtcdErrors.WatchCanceled,
