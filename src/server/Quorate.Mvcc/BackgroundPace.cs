@@ -22,7 +22,9 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     private long _ended = time.GetTimestamp();
     private long? _written;
     private TimeSpan _pause;
-    private long _credit = 64L * BytesPerStep;
+    private TimeSpan _waited;
+    private long _credit = BytesPerStep;
+    private long _free = 64L * BytesPerStep;
 
     /// <summary>The rest of the pause; zero or less if the next step may begin.</summary>
     public TimeSpan DueIn => _pause - time.GetElapsedTime(_ended);
@@ -44,9 +46,10 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
             (_revision, _written) = (keyspace.Revision, _ended);
         }
 
-        TimeSpan step = time.GetElapsedTime(_began, _ended);
+        TimeSpan step = time.GetElapsedTime(_began, _ended) - _waited;
         bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet;
-        _pause = TimeSpan.FromTicks(Math.Max(least.Ticks, isBusy ? Math.Min(PausePerStep * step.Ticks, s_quiet.Ticks) : 0));
+        long owed = isBusy ? Math.Min((PausePerStep * step.Ticks) - _waited.Ticks, s_quiet.Ticks) : 0;
+        (_pause, _waited) = (TimeSpan.FromTicks(Math.Max(least.Ticks, owed)), TimeSpan.Zero);
         return step;
     }
 
@@ -56,13 +59,28 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     /// </summary>
     public async ValueTask CountAsync(long bytes, CancellationToken cancellation)
     {
+        _free -= bytes;
         if ((_credit -= bytes) > 0)
         {
             return;
         }
 
-        End();
-        await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        (_credit, _began) = (BytesPerStep, time.GetTimestamp());
+        if (_free <= 0)
+        {
+            End();
+            await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        }
+
+        (_credit, _began, _waited) = (BytesPerStep, time.GetTimestamp(), TimeSpan.Zero);
+    }
+
+    /// <summary>Until the result is disposed, the job waits for a receiver or a turn. That counts as part of its pause.</summary>
+    internal Wait BeginWait() => new(this, time.GetTimestamp());
+
+    private void EndWait(long began) => _waited += time.GetElapsedTime(began);
+
+    internal readonly struct Wait(BackgroundPace pace, long began) : IDisposable
+    {
+        public void Dispose() => pace.EndWait(began);
     }
 }

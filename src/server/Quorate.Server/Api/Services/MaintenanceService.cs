@@ -151,6 +151,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         KeyHash hash = await services.Member.Keyspace.HashAsync(request.Revision, async () =>
         {
             await pace.CountAsync(BackgroundPace.BytesPerStep, context.CancellationToken).ConfigureAwait(false);
+            using BackgroundPace.Wait wait = pace.BeginWait();
             await job.TurnAsync();
             context.CancellationToken.ThrowIfCancellationRequested();
         }).ConfigureAwait(false);
@@ -189,7 +190,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         foreach (byte[] blob in database.ReadParts(32 * 1024))
         {
             await pace.CountAsync(blob.Length, context.CancellationToken).ConfigureAwait(false);
-            await job.TurnAsync();
+            using (pace.BeginWait())
+            {
+                await job.TurnAsync();
+            }
+
             hash.AppendData(blob);
             remaining -= (ulong)blob.Length;
             var part = new SnapshotResponse
@@ -198,7 +203,9 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                 Blob = UnsafeByteOperations.UnsafeWrap(blob),
                 Version = version
             };
-            await client.SendAsync(responseStream.WriteAsync(part, client.Token)).ConfigureAwait(false);
+            Task sending = responseStream.WriteAsync(part, client.Token);
+            using BackgroundPace.Wait wait = pace.BeginWait();
+            await client.SendAsync(sending).ConfigureAwait(false);
         }
 
         var last = new SnapshotResponse { Blob = ByteString.CopyFrom(hash.GetHashAndReset()), Version = version };
