@@ -79,6 +79,9 @@ public sealed partial class AuthStore
         }
     }
 
+    /// <summary>Whether any key can be forbidden to a user. If not, the keys of a lease need not be collected.</summary>
+    internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
+
     public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: false);
 
     /// <summary>Returns the range itself if the caller may read it, else its readable parts. Throws if it has none.</summary>
@@ -110,7 +113,7 @@ public sealed partial class AuthStore
             CheckRange(caller, request.Key, ByteString.Empty);
         }
 
-        if (request.Lease != 0)
+        if (request.Lease != 0 && IsRestricted(caller?.Username))
         {
             CheckKeys(caller, keysOfLease(request.Lease), writes: true);
         }
@@ -173,8 +176,7 @@ public sealed partial class AuthStore
     /// </summary>
     public void CheckKeys(AuthInfo? caller, IEnumerable<byte[]> keys, bool writes)
     {
-        AuthView view = View;
-        if (!view.IsEnabled || (caller is not null && view.HasRootRole(caller.Username)))
+        if (!IsRestricted(caller?.Username))
         {
             return;
         }
@@ -228,7 +230,7 @@ public sealed partial class AuthStore
         }
         else if (request.LeaseRevoke is { } revoke)
         {
-            CheckKeys(caller, keysOfLease(revoke.ID), writes: true);
+            CheckKeys(caller, IsRestricted(caller?.Username) ? keysOfLease(revoke.ID) : [], writes: true);
         }
         else if (request.AuthUserGet is { } user)
         {

@@ -24,6 +24,25 @@ public sealed class AppliedPermissionsTests
         _store.Enable();
     }
 
+    [Theory]
+    [InlineData("root", 0)]
+    [InlineData("u", 2)]
+    public void The_keys_of_a_lease_are_collected_only_for_users_with_limited_permissions(string user, int expected)
+    {
+        InternalRaftRequest put = RequestFrom(user, _store.Revision), revoke = put.Clone();
+        put.Put = new PutRequest { Key = ByteString.CopyFromUtf8("b"), Lease = 7 };
+        revoke.LeaseRevoke = new LeaseRevokeRequest { ID = 7 };
+        int collected = 0;
+
+        Array.ForEach([put, revoke], request => _store.CheckApplied(request, _ =>
+        {
+            collected++;
+            return [];
+        }));
+
+        Assert.Equal(expected, collected);
+    }
+
     /// <summary>etcd 3.5.16 and 3.5.30 let root revoke a lease even if the auth revision in root's JWT is out of date.</summary>
     [Fact]
     public void Root_may_revoke_a_lease_even_if_its_token_predates_the_current_auth_revision()

@@ -195,7 +195,9 @@ public sealed class Lessor : IKeyLeases
     }
 
     /// <summary>Returns the state of a lease; null if it does not exist.</summary>
-    public LeaseInfo? Find(long id)
+    public LeaseInfo? Find(long id) => Find(id, withKeys: true);
+
+    internal LeaseInfo? Find(long id, bool withKeys)
     {
         lock (_lock)
         {
@@ -207,7 +209,7 @@ public sealed class Lessor : IKeyLeases
             long remaining = lease.Expiry == TimeSpan.MaxValue
                 ? long.MaxValue
                 : (long)(lease.Expiry - Now).TotalSeconds;
-            return new LeaseInfo(id, lease.Ttl, remaining, [.. lease.Keys]);
+            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? [.. lease.Keys] : []);
         }
     }
 

@@ -94,17 +94,13 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
             throw EtcdErrors.LeaderChanged;
         }
 
-        if (leases.Find(id) is not { } lease)
+        if (leases.Find(id, withKeys) is not { } lease)
         {
             return Unknown(id);
         }
 
         var response = new LeaseTimeToLiveResponse { ID = id, TTL = lease.RemainingTtl, GrantedTTL = lease.GrantedTtl };
-        if (withKeys)
-        {
-            response.Keys.AddRange(lease.Keys.Select(key => ByteString.CopyFrom(key)));
-        }
-
+        response.Keys.AddRange(lease.Keys.Select(key => ByteString.CopyFrom(key)));
         return response;
     }
 

@@ -97,7 +97,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         foreach (long id in services.Member.Leases.List())
         {
             await job.TurnAsync();
-            if (services.Member.Auth.IsEnabled && services.Member.Leases.Find(id) is LeaseInfo lease)
+            if (services.Member.Auth.IsRestricted(caller?.Username) && services.Member.Leases.Find(id) is LeaseInfo lease)
             {
                 services.Member.Auth.CheckKeys(caller, lease.Keys, writes: false);
             }
@@ -111,7 +111,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// <summary>Checks that a caller may write all keys of a lease. Many keys are checked in turns.</summary>
     private async ValueTask CheckKeysAsync(ServerCallContext context, AuthInfo? caller, long lease)
     {
-        if (caller is not null && services.Member.Auth.View.HasRootRole(caller.Username))
+        if (!services.Member.Auth.IsRestricted(caller?.Username))
         {
             return;
         }
