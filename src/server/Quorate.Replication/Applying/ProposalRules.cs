@@ -121,8 +121,16 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
     /// <summary>Whether an outdated state could lead this member to accept a request that must now be refused.</summary>
     private bool NeedsLatestState(InternalRaftRequest request) => request.Txn is { } txn
-        && (KeptValueLimit.AppliesTo(txn) || (HasOldMembers(Cluster) && Any(txn,
-            operation => operation.RequestRange is { Revision: not 0 } || operation.RequestPut is { Lease: not 0 })));
+        && (KeptValueLimit.AppliesTo(txn) || (HasOldMembers(Cluster)
+            && (Any(txn, operation => operation.RequestRange is { Revision: not 0 }) || DependsOnLeasedKeys(request))));
+
+    /// <summary>
+    /// Only some patch releases check the other keys of a put's lease. Outdated users and roles do not matter here, because all
+    /// releases refuse an entry with an old auth revision or without a user.
+    /// </summary>
+    private bool DependsOnLeasedKeys(InternalRaftRequest request) =>
+        stores.Auth.IsRestricted(request.Header?.Username)
+        && Any(request.Txn, operation => operation.RequestPut is { Lease: not 0 });
 
     private Exception? Refusal(InternalRaftRequest request)
     {

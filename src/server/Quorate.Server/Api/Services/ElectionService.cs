@@ -18,10 +18,9 @@ internal sealed class ElectionService(ServiceContext services) : Election.Electi
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
         services.CheckCall(context);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         ByteString prefix = LockQueue.PrefixOf(request.Name);
-        return await _queue.WithLeaseAsync(request.Lease, prefix, caller,
-            lease => CampaignAsync(request, prefix, lease, caller, context), context).ConfigureAwait(false);
+        return await _queue.WithLeaseAsync(request.Lease, prefix,
+            (lease, caller) => CampaignAsync(request, prefix, lease, caller, context), context).ConfigureAwait(false);
     }
 
     public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)

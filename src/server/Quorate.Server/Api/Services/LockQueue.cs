@@ -49,23 +49,26 @@ internal sealed class LockQueue(ServiceContext services)
     /// does not know it.
     /// </summary>
     /// <param name="lease">The caller's lease; 0 to grant a new one for 60 seconds.</param>
-    public async Task<T> WithLeaseAsync<T>(long lease, ByteString prefix, AuthInfo? caller, Func<long, Task<T>> enter,
+    public async Task<T> WithLeaseAsync<T>(long lease, ByteString prefix, Func<long, AuthInfo?, Task<T>> enter,
         ServerCallContext call)
     {
         bool isOwn = lease != 0;
         lease = isOwn ? lease : (long)(services.Member.NextRequestId() & long.MaxValue);
-        if (services.Member.Auth.IsEnabled)
+        AuthInfo? caller;
+        try
         {
-            // Check the permissions before anything is stored: the caller must be allowed to write its key and read those before
-            // it.
+            caller = await AuthorizeAsync(prefix, lease, call).ConfigureAwait(false);
+        }
+        catch (EtcdException refusal) when (refusal.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty)
+        {
+            // This member may lag behind a change that allows the call.
             await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
-            services.Member.Auth.CheckWrite(caller, KeyOf(prefix, lease), ByteString.Empty);
-            services.Member.Auth.CheckRange(caller, prefix, ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span)));
+            caller = await AuthorizeAsync(prefix, lease, call).ConfigureAwait(false);
         }
 
         if (isOwn)
         {
-            return await enter(lease).ConfigureAwait(false);
+            return await enter(lease, caller).ConfigureAwait(false);
         }
 
         var grant = new LeaseGrantRequest { TTL = SessionTtl, ID = lease };
@@ -73,13 +76,25 @@ internal sealed class LockQueue(ServiceContext services)
             .ConfigureAwait(false);
         try
         {
-            return await enter(lease).ConfigureAwait(false);
+            return await enter(lease, caller).ConfigureAwait(false);
         }
         catch
         {
             await RevokeAsync(lease).ConfigureAwait(false);
             throw;
         }
+    }
+
+    /// <summary>
+    /// Checks that the caller may write its key and read those before it. Outdated permissions let nobody in, because an entry
+    /// with an old auth revision is refused when it is applied.
+    /// </summary>
+    private async ValueTask<AuthInfo?> AuthorizeAsync(ByteString prefix, long lease, ServerCallContext call)
+    {
+        AuthInfo? caller = await services.CallerAsync(call).ConfigureAwait(false);
+        services.Member.Auth.CheckWrite(caller, KeyOf(prefix, lease), ByteString.Empty);
+        services.Member.Auth.CheckRange(caller, prefix, ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span)));
+        return caller;
     }
 
     private async Task RevokeAsync(long lease)
@@ -99,13 +114,15 @@ internal sealed class LockQueue(ServiceContext services)
         }
     }
 
-    /// <summary>Waits until all keys under a prefix that were created before a revision are deleted.</summary>
-    public async Task WaitAsync(ByteString prefix, long revision, ServerCallContext call)
+    /// <summary>
+    /// Waits until all keys under a prefix that were created before a revision are deleted. Returns whether there were any. It
+    /// needs no barrier: this member has applied the revision, and no such key can appear later.
+    /// </summary>
+    public async Task<bool> WaitAsync(ByteString prefix, long revision, ServerCallContext call)
     {
-        CancellationToken cancellation = call.CancellationToken;
-        while (true)
+        for (bool hasWaited = false; ; hasWaited = true)
         {
-            await services.ReadBarrierAsync(cancellation).ConfigureAwait(false);
+            call.CancellationToken.ThrowIfCancellationRequested();
             RangeResponse last = await RangeAsync(call, new RangeRequest
             {
                 Key = prefix,
@@ -117,7 +134,7 @@ internal sealed class LockQueue(ServiceContext services)
             }).ConfigureAwait(false);
             if (last.Kvs.Count == 0)
             {
-                return;
+                return hasWaited;
             }
 
             await WaitForDeleteAsync(last.Kvs[0].Key, last.Header.Revision, call).ConfigureAwait(false);

@@ -15,9 +15,8 @@ internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock
     public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
     {
         services.CheckCall(context);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         ByteString prefix = LockQueue.PrefixOf(request.Name);
-        return await _queue.WithLeaseAsync(request.Lease, prefix, caller, lease => LockAsync(prefix, lease, caller, context),
+        return await _queue.WithLeaseAsync(request.Lease, prefix, (lease, caller) => LockAsync(prefix, lease, caller, context),
             context).ConfigureAwait(false);
     }
 
@@ -47,7 +46,11 @@ internal sealed class LockService(ServiceContext services) : Protocol.Locks.Lock
             : entered.Responses[0].ResponseRange.Kvs[0].CreateRevision;
         try
         {
-            await _queue.WaitAsync(prefix, revision, context).ConfigureAwait(false);
+            if (await _queue.WaitAsync(prefix, revision, context).ConfigureAwait(false))
+            {
+                // A lagging member may have seen the holder leave, but not yet the end of the caller's lease.
+                await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+            }
         }
         catch (Exception error) when (error is OperationCanceledException or EtcdException { Code: StatusCode.ResourceExhausted })
         {
