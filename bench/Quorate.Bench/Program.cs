@@ -1,6 +1,7 @@
 using System.Globalization;
 using Quorate.Bench;
 using Quorate.Bench.Kubernetes;
+using Quorate.Bench.RoundTrips;
 using Quorate.Bench.Tenants;
 
 // Starts each program in turn with the same load on the same machine, and prints each figure with its ratio.
@@ -8,9 +9,15 @@ const string Usage = """
     usage: Quorate.Bench [--tls] [--profile | --chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
            Quorate.Bench [--tls] --large ETCD [GIGABYTES [NODES [TASKS]]]
+           Quorate.Bench --round-trips GO_ETCD OUR_ETCD [OUR_FLAG...]
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+if (args is ["--round-trips", _, _, ..])
+{
+    return await RoundTripRun.RunAsync(args[1], args[2], args[3..]);
+}
+
 if (args is ["--tls", not "--attach", ..])
 {
     Tls.Enable();
@@ -26,7 +33,7 @@ Row[] known =
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
     .. ObservingRows.All, .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
 ];
-if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart")
+if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {
     Console.Error.WriteLine($"{Usage}\nrows: {string.Join(' ', known.Select(row => row.Name))}");
     return 2;

@@ -21,8 +21,11 @@ public sealed partial class ServerUnderTest : IDisposable
     private readonly List<Process> _processes = [];
     private readonly bool _isOurs;
     private readonly string _directory = "";
+    private readonly Dictionary<string, int> _peerPorts = [];
 
-    public ServerUnderTest(string program, int members, string logLevel = "error", IReadOnlyList<string>? flags = null)
+    /// <param name="peerPortOf">Takes over the advertised peer port of an address, and returns the port to listen on.</param>
+    public ServerUnderTest(string program, int members, string logLevel = "error", IReadOnlyList<string>? flags = null,
+        Func<string, int>? peerPortOf = null)
     {
         _flags = flags ?? [];
         _logLevel = logLevel;
@@ -31,6 +34,7 @@ public sealed partial class ServerUnderTest : IDisposable
         _directory = Directory.CreateTempSubdirectory("quorate-bench-").FullName;
         string prefix = $"127.{10 + (Environment.ProcessId % 90)}.{Interlocked.Increment(ref s_count)}";
         Addresses = [.. Enumerable.Range(1, members).Select(number => $"{prefix}.{number}")];
+        _peerPorts = peerPortOf is null ? [] : Addresses.ToDictionary(address => address, peerPortOf);
         Start();
     }
 
@@ -75,7 +79,8 @@ public sealed partial class ServerUnderTest : IDisposable
         [
             "--name", $"m{index}", "--data-dir", DirectoryOf(index),
             "--listen-client-urls", Tls.Url(address, 2379), "--advertise-client-urls", Tls.Url(address, 2379),
-            "--listen-peer-urls", Tls.Url(address, 2380), "--initial-advertise-peer-urls", Tls.Url(address, 2380),
+            "--listen-peer-urls", Tls.Url(address, _peerPorts.GetValueOrDefault(address, 2380)),
+            "--initial-advertise-peer-urls", Tls.Url(address, 2380),
             .. clusterFlags, "--quota-backend-bytes", $"{200L << 30}",
             "--log-level", _logLevel, "--log-outputs", $"{DirectoryOf(index)}.log",
             .. Tls.Current?.MemberFlags(DirectoryOf(index), address) ?? [],

@@ -75,7 +75,7 @@ public sealed class ObjectStorageTests : IDisposable
 
     private static void BreakConnections(S3Server server, S3Options options)
     {
-        using var relay = new BreakingRelay(server.Address);
+        using var relay = new TcpLink(server.Address);
         using var store = new S3Store(Location,
             options with { Endpoint = new UriBuilder(server.Endpoint) { Port = relay.Port }.ToString() });
         using IDisposable claim = store.Claim();
