@@ -158,12 +158,14 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_proxy_handles_later_requests_on_a_watch_stream_even_if_the_member_never_confirms_a_new_watch()
+    public async Task Earlier_watches_get_events_and_can_be_cancelled_while_the_member_does_not_confirm_a_new_one()
     {
-        Create(id: 1, startRevision: 1);
+        MemberStream shared = await JoinAsync(id: 1);
+        Create(id: 2, startRevision: 1);
         await _member.Streams.Reader.ReadAsync(_ending.Token);
 
-        await JoinAsync(id: 2);
+        await shared.Responses.WriteAsync(Change(3));
+        await ExpectChangeAsync(3);
         Send(new WatchRequest { CancelRequest = new() { WatchId = 1 } });
         Assert.True(await NextAsync() is { WatchId: 1, Canceled: true });
     }

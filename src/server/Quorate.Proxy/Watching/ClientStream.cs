@@ -10,7 +10,8 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Proxy.Watching;
 
 /// <summary>
-/// The watch stream of one client, with its watchers. All responses go through one queue, so they stay in order.
+/// The watch stream of one client, with its watchers. All responses go through one queue, so they stay in order. Watches are
+/// opened concurrently, but answered in the order of their requests: a confirmation names no key, so clients pair it by order.
 /// </summary>
 internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Metadata headers, string caller, Account account)
     : IDisposable
@@ -29,6 +30,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     private readonly Channel<bool> _unanswered = Channel.CreateBounded<bool>(MaxUnanswered);
     private readonly CallMemory _watcherMemory = new(account);
     private readonly TaskCompletionSource _evicted = new();
+    private Task _allAnswered = Task.CompletedTask;
     private long _nextId;
 
     public AnswerQueue Answers => field ??= new AnswerQueue(QueueBytes, account, () => _evicted.TrySetResult());
@@ -121,9 +123,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             case WatchRequest.RequestUnionOneofCase.CancelRequest:
                 if (_watchers.TryGetValue(request.CancelRequest.WatchId, out Watcher? watcher))
                 {
-                    ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
-                    var end = new WatchResponse { Header = header, WatchId = watcher.Id, Canceled = true };
-                    await Answers.AddAsync(end, maySplit: false, cancellation).ConfigureAwait(false);
+                    await CancelAsync(watcher, cancellation).ConfigureAwait(false);
                 }
 
                 break;
@@ -157,6 +157,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
                 Canceled = true,
                 CancelReason = refusal,
             };
+            await _allAnswered.WaitAsync(cancellation).ConfigureAwait(false);
             await Answers.AddAsync(answer, maySplit: false, cancellation).ConfigureAwait(false);
             return;
         }
@@ -165,7 +166,20 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
         lock (_lock)
         {
-            _watchers[id] = new Watcher(this, shared, id, request, cancellation);
+            _watchers[id] = new Watcher(this, shared, id, request, _allAnswered, cancellation);
+            _allAnswered = _watchers[id].Answered;
+        }
+    }
+
+    private async Task CancelAsync(Watcher watcher, CancellationToken cancellation)
+    {
+        // Without its answer, the client would take the next watch's confirmation for this one's.
+        await watcher.Answered.WaitAsync(cancellation).ConfigureAwait(false);
+        ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
+        if (watcher.IsCreated)
+        {
+            var end = new WatchResponse { Header = header, WatchId = watcher.Id, Canceled = true };
+            await Answers.AddAsync(end, maySplit: false, cancellation).ConfigureAwait(false);
         }
     }
 

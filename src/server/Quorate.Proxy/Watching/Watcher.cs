@@ -23,14 +23,16 @@ internal sealed class Watcher
     private readonly SharedWatches _shared;
     private readonly WatchCreateRequest _request;
     private readonly CancellationTokenSource _ending;
+    private readonly Task _turn;
+    private readonly TaskCompletionSource _answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ResponseHeader _header = new();
-    private bool _isCreated;
     private bool _hasFallenBehind;
 
-    public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request,
+    /// <param name="turn">Completes when all earlier watchers of the stream are <see cref="Answered"/>.</param>
+    public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CancellationToken cancellation)
     {
-        (_stream, _shared, Id, _request, Next) = (stream, shared, id, request, request.StartRevision);
+        (_stream, _shared, Id, _request, _turn, Next) = (stream, shared, id, request, turn, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
         stream.Account.Supervisor.Require("watches", Running);
@@ -40,6 +42,12 @@ internal sealed class Watcher
 
     /// <summary>Completes when the watcher has queued its last response.</summary>
     public Task Running { get; }
+
+    /// <summary>Completes when the watcher has queued its confirmation or refusal, or has ended without one.</summary>
+    public Task Answered => _answered.Task;
+
+    /// <summary>Whether the confirmation is queued.</summary>
+    public bool IsCreated { get; private set; }
 
     public long Size => SizeOf(_request);
 
@@ -106,9 +114,9 @@ internal sealed class Watcher
         {
             Joined?.Start();
             Joined?.Leave(this);
-            if (!_isCreated)
+            if (!IsCreated)
             {
-                _stream.CountAnswer();
+                NoteAnswer();
             }
         }
     }
@@ -121,7 +129,7 @@ internal sealed class Watcher
         while (true)
         {
             // There is no point in asking the member for events while the client takes none.
-            if (_isCreated && _stream.Answers.NextSending() is { } sending)
+            if (IsCreated && _stream.Answers.NextSending() is { } sending)
             {
                 await sending.WaitAsync(_ending.Token).ConfigureAwait(false);
             }
@@ -156,7 +164,7 @@ internal sealed class Watcher
                 WatchResponse response = await reader.ReadAsync().ConfigureAwait(false);
                 if (response.Canceled)
                 {
-                    if (_isCreated && ClusterConnection.IsStale(response.CancelReason))
+                    if (IsCreated && ClusterConnection.IsStale(response.CancelReason))
                     {
                         _stream.EndForOldToken();
                         return false;
@@ -205,31 +213,39 @@ internal sealed class Watcher
     }
 
     /// <summary>Queues the last response. A client that already has the watch would ignore a refusal, which has no id.</summary>
-    private Task SendEndAsync(WatchResponse end)
+    private async Task SendEndAsync(WatchResponse end)
     {
-        (end.Created, end.WatchId) = _isCreated ? (false, Id) : (true, Refused);
+        await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
+        (end.Created, end.WatchId) = IsCreated ? (false, Id) : (true, Refused);
 
         // As at a member, a compacted watcher keeps its id until the client cancels it (spec 02 §7.4). Clients cancel no other.
-        if (!_isCreated || end.CompactRevision == 0)
+        if (!IsCreated || end.CompactRevision == 0)
         {
             _stream.NoteEnd(this);
         }
 
-        return _stream.Answers.AddAsync(end, maySplit: false, _ending.Token);
+        await _stream.Answers.AddAsync(end, maySplit: false, _ending.Token).ConfigureAwait(false);
     }
 
     /// <summary>Tells the client that the watch exists, unless an earlier watch at a member has done that.</summary>
     private async Task ConfirmAsync(WatchResponse response)
     {
-        if (!_isCreated)
+        if (!IsCreated)
         {
             WatchResponse created = response.Clone();
             created.WatchId = Id;
+            await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
             await _stream.Answers.AddAsync(created, maySplit: false, _ending.Token).ConfigureAwait(false);
-            (_isCreated, _header) = (true, response.Header);
+            (IsCreated, _header) = (true, response.Header);
             Next = Next == 0 ? response.Header.Revision + 1 : Next;
-            _stream.CountAnswer();
+            NoteAnswer();
         }
+    }
+
+    private void NoteAnswer()
+    {
+        _answered.SetResult();
+        _stream.CountAnswer();
     }
 
     /// <summary>
