@@ -48,7 +48,7 @@ internal static class CheckCommands
         const int Seconds = 60;
         (int limit, int clients) = Load(context, (150, 50), (1000, 200), (8000, 500), (15000, 1000));
         string prefix = context.Flags.Text("prefix");
-        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
         await RequireNoKeysAsync(client, prefix, $"'etcdctl del --prefix {prefix}'").ConfigureAwait(false);
         using var signals = new Signals();
         var run = new LoadRun(client, prefix, limit, clients, TimeSpan.FromSeconds(Seconds));
@@ -108,7 +108,7 @@ internal static class CheckCommands
     {
         (int keys, int clients) = Load(context, (10_000, 50), (100_000, 200), (1_000_000, 500), (3_000_000, 1000));
         string prefix = context.Flags.Text("prefix");
-        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
         await RequireNoKeysAsync(client, prefix, $"etcdctl del --prefix {prefix}").ConfigureAwait(false);
         if (await MemoryAsync(context).ConfigureAwait(false) is not { } before)
         {

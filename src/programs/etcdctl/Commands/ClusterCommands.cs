@@ -196,7 +196,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     {
         try
         {
-            _client ??= await context.ConnectAsync().ConfigureAwait(false);
+            _client ??= await context.ConnectAsync(rotates: true).ConfigureAwait(false);
             return await _client.CallAsync((calls, options) =>
                 new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true,
                 timeout: s_listTimeout).ConfigureAwait(false);

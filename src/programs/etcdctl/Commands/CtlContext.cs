@@ -75,10 +75,16 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// Creates a client for the endpoints. Also checks the output format, so that a wrong one fails before any call.
     /// </summary>
     /// <param name="wait">How long the login may wait for a member, if that is longer than --dial-timeout.</param>
-    public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default)
+    /// <param name="rotates">
+    /// Whether calls go to the members in turn, to spread load or to poll. Otherwise they share the connection of the login while
+    /// its member serves.
+    /// </param>
+    public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default,
+        bool rotates = false)
     {
         _ = Printer;
-        EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false));
+        EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false),
+            rotates ? Balancing.RoundRobin : Balancing.Sticky);
 
         // A member that hangs during the login costs more time than the default of --dial-timeout allows.
         if (client.Options.Endpoints.Count > 1 && !flags.IsSet("dial-timeout"))
@@ -112,9 +118,10 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> CreateLastingClientAsync() =>
         CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), waits: false);
 
-    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets, bool waits = true)
+    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets,
+        Balancing balancing = Balancing.RoundRobin, bool waits = true)
     {
-        EtcdClientOptions options = connection.ToOptions(targets);
+        EtcdClientOptions options = connection.ToOptions(targets) with { Balancing = balancing };
         Watch(targets, (FileTlsOptions?)options.Tls);
         return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = waits });
     }

@@ -118,7 +118,8 @@ internal static class LockCommands
             }
             catch (Exception error) when (signals.Token.IsCancellationRequested || MayObserveAgain(client, error))
             {
-                // The loop ends or retries.
+                // The loop ends, or retries at another member.
+                client.Connection.Endpoints.Skip();
             }
             catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied)
             {

@@ -17,7 +17,7 @@ internal static class MemberChangeRunner
     public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)
     {
         TimeSpan wait = WaitOf(context);
-        await using EtcdClient client = await context.ConnectAsync(wait: wait).ConfigureAwait(false);
+        await using EtcdClient client = await context.ConnectAsync(wait: wait, rotates: wait.Ticks > 0).ConfigureAwait(false);
         HashSet<string> shown = [];
         return await client.ChangeWhenReadyAsync(() => change(client), wait, Show, CancellationToken.None).ConfigureAwait(false);
 
@@ -37,7 +37,7 @@ internal static class MemberChangeRunner
         TimeSpan wait = WaitOf(context);
         Printer printer = context.Printer;
         using var limit = new CancellationTokenSource(wait > TimeSpan.Zero && wait.Days < 40 ? wait : Timeout.InfiniteTimeSpan);
-        await using EtcdClient client = await context.ConnectAsync(wait: wait).ConfigureAwait(false);
+        await using EtcdClient client = await context.ConnectAsync(wait: wait, rotates: true).ConfigureAwait(false);
         var progress = new MemberProgressOutput(printer);
         MemberInfo added;
         try
