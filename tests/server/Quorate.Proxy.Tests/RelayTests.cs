@@ -127,6 +127,26 @@ public sealed class RelayTests : IAsyncDisposable
         Assert.Equal(2, _member.Ranges);
     }
 
+    [Fact]
+    public async Task A_list_uses_the_wide_connection_unless_slow_clients_hold_all_windows()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true, budget: 8 * StreamWindows.Wide);
+        var list = new RangeRequest { RangeEnd = ByteString.CopyFromUtf8("z"), Limit = 1 << 20 };
+        string narrow = await ConnectionOfAsync(new RangeRequest { CountOnly = true });
+        Assert.NotEqual(narrow, await ConnectionOfAsync(list));
+        Assert.NotEqual(narrow, await ConnectionOfAsync(list));
+
+        using IDisposable unread = await BeginAsync("RangeStream", list);
+
+        Assert.Equal(narrow, await ConnectionOfAsync(list));
+
+        async Task<string> ConnectionOfAsync(RangeRequest request)
+        {
+            Assert.Equal(ListOf(request.Limit), await keys.RangeAsync(request, cancellationToken: Cancellation));
+            return _member.Connection;
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         _channel?.Dispose();
@@ -155,20 +175,17 @@ public sealed class RelayTests : IAsyncDisposable
         return call;
     }
 
-    private async Task<KV.KVClient> StartAsync(bool mayRelay, string prefix = "")
+    private async Task<KV.KVClient> StartAsync(bool mayRelay, string prefix = "", int budget = Budget)
     {
         FakeServer member = await FakeServer.StartAsync(_member);
-        var client = new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = [member.Endpoint],
-            WrapHandler = handler => new ResponseGate(handler, int.MaxValue),
-            Interceptors = [new LargeMessages()],
-        });
-        var accounts = new Accounts(Budget);
+        var side = new MemberSide(new EtcdClientOptions { Endpoints = [member.Endpoint] });
+        EtcdClient client = side.CreateClient(StreamWindows.Narrow), wide = side.CreateClient(StreamWindows.Wide);
+        var accounts = new Accounts(budget);
+        var lane = new WideLane(wide, accounts.Create());
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));
         var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
         EtcdClient keys = prefix.Length > 0 ? client.InNamespace(prefix) : client;
-        KV.BindService(methods, new KvProxy(new Upstream(keys, accounts, mayRelay), cache));
+        KV.BindService(methods, new KvProxy(new Upstream(keys, accounts, mayRelay, lane), cache));
         var server = new Http2Server(_ => Task.CompletedTask, new GrpcDispatcher(methods.Methods).Find, new Http2Limits(),
             new AccountFinder(accounts));
 
@@ -177,7 +194,7 @@ public sealed class RelayTests : IAsyncDisposable
         builder.WebHost.ConfigureKestrel(kestrel =>
             kestrel.Listen(IPAddress.Loopback, 0, port => port.Use(_ => server.RunAsync)));
         WebApplication proxy = builder.Build();
-        Array.ForEach<IAsyncDisposable>([member, client, proxy], _running.Push);
+        Array.ForEach<IAsyncDisposable>([member, client, wide, proxy], _running.Push);
         await proxy.StartAsync(Cancellation);
         return new KV.KVClient(_channel = GrpcChannel.ForAddress(proxy.Urls.Single(),
             new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler { UseProxy = false }, DisposeHttpClient = true }));
@@ -189,11 +206,15 @@ public sealed class RelayTests : IAsyncDisposable
         /// <summary>The status that follows the message of the next range.</summary>
         public Status Status { get; set; }
 
+        /// <summary>The connection of the last range.</summary>
+        public string Connection { get; private set; } = "";
+
         public int Ranges { get; private set; }
 
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
             Ranges++;
+            Connection = context.GetHttpContext().Connection.Id;
             (context.Status, Status) = (Status, default);
             return Task.FromResult(ListOf(request.Limit));
         }

@@ -129,7 +129,7 @@ public sealed record EtcdClientOptions
     internal WebProxies? Proxies { get; init; }
 
     /// <summary>Puts a handler between gRPC and the HTTP connections to a member; null for none.</summary>
-    internal Func<HttpMessageHandler, HttpMessageHandler>? WrapHandler { get; init; }
+    internal Func<SocketsHttpHandler, HttpMessageHandler>? WrapHandler { get; init; }
 
     /// <summary>
     /// gRPC interceptors, of which the first is the outermost. They see each attempt of every call and stream, with its token and

@@ -17,6 +17,12 @@ namespace Quorate.Client.Connections;
 /// </remarks>
 internal sealed class MemberConnection
 {
+    /// <summary>
+    /// In bytes; enough for the largest value that members accept by default. .NET would start each call at 64 KiB, and spend a
+    /// round trip on each doubling.
+    /// </summary>
+    private const int StreamWindow = 2 * 1024 * 1024;
+
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(500);
 
     private readonly EndpointAddress _address;
@@ -167,6 +173,15 @@ internal sealed class MemberConnection
             UseProxy = false,
             AllowAutoRedirect = false,
         };
+        try
+        {
+            handler.InitialHttp2StreamWindowSize = StreamWindow;
+        }
+        catch (ArgumentOutOfRangeException)
+        {
+            // The process has set a lower limit for all windows.
+        }
+
         return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
         {
             HttpHandler = new DuplexRetryGuard(_options.WrapHandler?.Invoke(handler) ?? handler),

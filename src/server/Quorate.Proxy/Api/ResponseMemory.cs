@@ -16,10 +16,7 @@ internal sealed class ResponseMemory : IDisposable
     public const int SmallSize = 16 * 1024;
 
     /// <summary>In bytes: what a member may send on a stream that the proxy does not read, and the piece in transit.</summary>
-    public const int Window = (64 * 1024) + Piece;
-
-    /// <summary>In bytes: how far .NET may widen the window of a stream that is read quickly.</summary>
-    private const int WidestWindow = 512 * 1024;
+    public const int Window = StreamWindows.Narrow + Piece;
 
     private const int Piece = 32 * 1024;
 
@@ -56,6 +53,9 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Whether responses may reach the client unchanged.</summary>
     public bool MayRelay { get; init; }
 
+    /// <summary>The bytes that the <see cref="WideLane"/> has reserved for the call.</summary>
+    public int WideWindow { get; init; }
+
     /// <summary>The type of the responses.</summary>
     public Type? Type { get; init; }
 
@@ -70,10 +70,6 @@ internal sealed class ResponseMemory : IDisposable
 
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
     public bool WasEvicted { get; private set; }
-
-    /// <summary>Must be called before the process makes an HTTP/2 call. .NET's own limit is 16 MiB for each stream.</summary>
-    public static void LimitWindows() => Environment.SetEnvironmentVariable(
-        "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE", $"{WidestWindow}");
 
     /// <summary>Reads a message of a size in bytes, for <see cref="TakeReceived"/> and <see cref="TakeEncoded"/>.</summary>
     /// <exception cref="RpcException">The response is too large for the budget.</exception>
@@ -195,12 +191,13 @@ internal sealed class ResponseMemory : IDisposable
 
     /// <summary>Reserves bytes if that evicts nobody, and leaves room for responses that are relayed.</summary>
     private bool TryReserveFree(long bytes) =>
-        Account.Budget.Used + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * 3 && _reservation.TryAdd(bytes);
+        Account.Budget.Used - WideWindow + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * 3
+        && _reservation.TryAdd(bytes);
 
     /// <summary>Sends all but the last piece, so that the client has no complete response before the member's status.</summary>
     private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
     {
-        await ReserveAsync(Math.Clamp(size, Window, WidestWindow), cancellation).ConfigureAwait(false);
+        await ReserveAsync(Math.Clamp(size, Window, StreamWindows.Grown), cancellation).ConfigureAwait(false);
         byte[] piece = new byte[Piece];
         MessagePrefix.Write(piece, size);
         for (int start = MessagePrefix.Length; ; start = 0)

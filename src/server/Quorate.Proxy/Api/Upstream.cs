@@ -15,7 +15,7 @@ namespace Quorate.Proxy.Api;
 /// budget.
 /// </summary>
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
-internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false)
+internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideLane? wide = null)
 {
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
@@ -36,13 +36,14 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
         TimeSpan? limit = context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
         Metadata headers = HeadersOf(context);
-        ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context);
+        using IDisposable? window = wide?.TryEnter(grpc?.Request);
+        ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context, window);
         grpc?.EncodedResponse = null;
         grpc?.ResponseMemory?.Dispose();
         grpc?.ResponseMemory = memory;
         try
         {
-            T response = await client.CallAsync(Attempt, isRead, memory.Token, limit).ConfigureAwait(false);
+            T response = await ClientFor(window).CallAsync(Attempt, isRead, memory.Token, limit).ConfigureAwait(false);
             grpc?.HasWritten |= !isRead;
             grpc?.EncodedResponse = memory.TakeEncoded();
             return response;
@@ -82,16 +83,19 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, Action<T>? observe = null)
     {
         Metadata headers = HeadersOf(context);
-        using ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context);
-        if (context is GrpcCall grpc && typeof(T) != typeof(LeaderResponse))
+
+        // Observers of an election wait for ever, and get small responses.
+        bool isLarge = typeof(T) != typeof(LeaderResponse);
+        if (isLarge && context is GrpcCall grpc)
         {
-            // Observers of an election wait for ever, and get small responses.
             await grpc.AdmitAsync(ResponseMemory.Window).ConfigureAwait(false);
         }
 
+        using IDisposable? window = isLarge ? wide?.TryEnterStream() : null;
+        using ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context, window);
         try
         {
-            using AsyncServerStreamingCall<T> stream = await client.OpenAsync((calls, options) =>
+            using AsyncServerStreamingCall<T> stream = await ClientFor(window).OpenAsync((calls, options) =>
                 call(calls, options.WithHeaders(headers)), memory.Token).ConfigureAwait(false);
             while (await stream.ResponseStream.MoveNext(memory.Token).ConfigureAwait(false))
             {
@@ -129,10 +133,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     private static bool ReturnsPairs(object? write) =>
         write is TxnRequest or PutRequest { PrevKv: true } or DeleteRangeRequest { PrevKv: true };
 
-    private ResponseMemory MemoryFor<T>(ServerCallContext context) =>
+    private EtcdClient ClientFor(IDisposable? window) => window is null ? client : wide!.Client;
+
+    private ResponseMemory MemoryFor<T>(ServerCallContext context, IDisposable? window) =>
         new(AccountOf(context), context.CancellationToken, context as GrpcCall)
         {
             MayRelay = mayRelay,
+            WideWindow = window is null ? 0 : StreamWindows.Wide,
             Type = context is GrpcCall ? typeof(T) : null,
             Prefix = _prefix,
         };

@@ -19,7 +19,7 @@ internal static class GrpcProxyCommand
 
     private static async Task<int> StartAsync(GrpcProxyOptions options)
     {
-        ResponseMemory.LimitWindows();
+        StreamWindows.LimitGrowth();
         const long MaxLeaseSeconds = 9_000_000_000;
         long ttl = options.ResolverTtlSeconds;
         string prefix = options.ResolverPrefix;

@@ -28,11 +28,16 @@ internal sealed record MemberSide(EtcdClientOptions Options)
             NeverReadsBackwards = options.NeverReadsBackwards,
             KeepsIdleConnectionsAlive = options.PingsWhenIdle,
             ForwardsTokens = true,
-            WrapHandler = handler => new ResponseGate(handler, client.MaxReceiveBytes ?? int.MaxValue),
-            Interceptors = [new LargeMessages()],
             LoggerFactory = new ClientLogs(log),
         });
     }
+
+    /// <param name="window">One of the <see cref="StreamWindows"/>.</param>
+    public EtcdClient CreateClient(int window) => new(Options with
+    {
+        WrapHandler = handler => new ResponseGate(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
+        Interceptors = [new LargeMessages()],
+    });
 
     private static EtcdClientOptions ToOptions(UpstreamOptions options, IReadOnlyList<string> endpoints)
     {

@@ -37,6 +37,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     /// Renewals have connections of their own, so that they never wait behind the calls and lists of other clients.
     /// </summary>
     private readonly EtcdClient _renewing;
+    private readonly EtcdClient _wide;
     private readonly ProxyHttp _http;
     private readonly Registration _registration;
     private readonly ProxyMetrics _metrics = new();
@@ -47,8 +48,9 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     private ProxyServer(GrpcProxyOptions options, MemberSide members, ListenSide clients, EtcdLog log)
     {
-        _client = new EtcdClient(members.Options);
-        _renewing = new EtcdClient(members.Options);
+        _client = members.CreateClient(StreamWindows.Narrow);
+        _renewing = members.CreateClient(StreamWindows.Narrow);
+        _wide = members.CreateClient(StreamWindows.Wide);
 
         // What the proxy may send, it must be able to receive. If that has no limit, the budget is the limit.
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
@@ -63,7 +65,8 @@ internal sealed class ProxyServer : IAsyncDisposable
         _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
         _registration = new Registration(Keys, options.AdvertisedUrl, options.ResolverPrefix.TrimEnd('/'),
             TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
-        var calls = new GrpcDispatcher(MakeMethods(options.LogsCalls ? log : null).Methods);
+        var lane = new WideLane(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
+        var calls = new GrpcDispatcher(MakeMethods(lane, options.LogsCalls ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             clients.Limits, new AccountFinder(_accounts));
         Supervisor.RegisterMetrics(_metrics.Registry);
@@ -125,14 +128,15 @@ internal sealed class ProxyServer : IAsyncDisposable
 
         _http.Dispose();
         await _renewing.DisposeAsync().ConfigureAwait(false);
+        await _wide.DisposeAsync().ConfigureAwait(false);
         await _client.DisposeAsync().ConfigureAwait(false);
         _closing.Dispose();
     }
 
     /// <param name="log">The log for calls; null to log none.</param>
-    private GrpcMethodTable MakeMethods(EtcdLog? log)
+    private GrpcMethodTable MakeMethods(WideLane lane, EtcdLog? log)
     {
-        var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards);
+        var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards, lane);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
         var leader = new LeaderGuard(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));

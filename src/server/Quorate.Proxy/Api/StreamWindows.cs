@@ -1,0 +1,47 @@
+using System.Runtime.CompilerServices;
+
+namespace Quorate.Proxy.Api;
+
+/// <summary>
+/// The HTTP/2 windows of the proxy's streams to members, in bytes. A window is what a stream carries per round trip, and also
+/// what .NET buffers while the proxy does not read.
+/// </summary>
+internal static class StreamWindows
+{
+    /// <summary>The initial window of an ordinary stream.</summary>
+    public const int Narrow = 65_535;
+
+    /// <summary>How far .NET may widen an ordinary stream that is read quickly.</summary>
+    public const int Grown = 512 * 1024;
+
+    /// <summary>The fixed window in the <see cref="WideLane"/>. By default, Linux's TCP sends no more per round trip.</summary>
+    public const int Wide = 4 * 1024 * 1024;
+
+    private const string Settings = "System.Net.Http.HttpConnectionSettings, System.Net.Http";
+
+    /// <summary>Must be called before the process makes an HTTP/2 call. .NET's own limit is 16 MiB for each stream.</summary>
+    public static void LimitGrowth() => Environment.SetEnvironmentVariable(
+        "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE", $"{Grown}");
+
+    /// <summary>Sets the initial window. The public property refuses one above the process-wide limit of growth.</summary>
+    public static SocketsHttpHandler WithWindow(this SocketsHttpHandler handler, int window)
+    {
+        try
+        {
+            InitialWindowOf(SettingsOf(handler)) = window;
+        }
+        catch (Exception error) when (error is MissingMemberException or TypeLoadException)
+        {
+            handler.InitialHttp2StreamWindowSize = Math.Min(window, Grown);
+        }
+
+        return handler;
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Settings")]
+    [return: UnsafeAccessorType(Settings)]
+    private static extern object SettingsOf(SocketsHttpHandler handler);
+
+    [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_initialHttp2StreamWindowSize")]
+    private static extern ref int InitialWindowOf([UnsafeAccessorType(Settings)] object settings);
+}
