@@ -1,10 +1,15 @@
+using System.Net;
+
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>One member of a test cluster: its host, its data directory and its server program (Quorate or Go etcd).</summary>
 public sealed class ClusterMember : IAsyncDisposable
 {
+    private const int PortBehindLink = 2382;
+
     private readonly string _dataDirectory = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private string[] _clusterFlags = ClusterFlags("", "new");
+    private TcpLink? _link;
 
     public ClusterMember(string name, Host host, string program)
     {
@@ -32,6 +37,10 @@ public sealed class ClusterMember : IAsyncDisposable
 
     public string PeerEntry => $"{Name}={Host.PeerUrl}";
 
+    /// <summary>Delays the connections that peers open to this member on loopback. Call it before the first start.</summary>
+    public void DelayPeers(TimeSpan roundTrip) => _link =
+        new TcpLink(IPEndPoint.Parse($"{Host.Address}:{PortBehindLink}"), new Uri(Host.PeerUrl).Port) { RoundTrip = roundTrip };
+
     /// <summary>Starts the member with the given --initial-cluster and --initial-cluster-state.</summary>
     public void Start(string initialCluster, string state = "new")
     {
@@ -53,7 +62,7 @@ public sealed class ClusterMember : IAsyncDisposable
             "--name", Name,
             "--data-dir", DataDirectory,
             "--initial-advertise-peer-urls", Host.PeerUrl,
-            "--listen-peer-urls", Host.PeerUrl,
+            "--listen-peer-urls", _link is null ? Host.PeerUrl : $"{Host.Scheme}://{Host.Address}:{PortBehindLink}",
             "--listen-client-urls", Host.ClientUrl,
             "--advertise-client-urls", Host.ClientUrl,
             .. _clusterFlags,
@@ -69,6 +78,7 @@ public sealed class ClusterMember : IAsyncDisposable
             await Program.DisposeAsync();
         }
 
+        _link?.Dispose();
         Directory.Delete(_dataDirectory, recursive: true);
     }
 

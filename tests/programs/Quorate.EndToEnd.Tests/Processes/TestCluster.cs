@@ -12,13 +12,16 @@ public sealed class TestCluster : IAsyncDisposable
     public static Task<TestCluster> StartAsync(string[] programs, params string[] arguments) =>
         StartAsync(Host.Loopbacks(programs.Length), programs, arguments);
 
-    public static async Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, params string[] arguments)
+    public static Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, params string[] arguments) =>
+        StartAsync(hosts, programs, member => member.ExtraArguments.AddRange(arguments));
+
+    public static async Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, Action<ClusterMember> prepare)
     {
         var cluster = new TestCluster();
         for (int index = 0; index < programs.Length; index++)
         {
             var member = new ClusterMember($"m{index + 1}", hosts[index], programs[index]);
-            member.ExtraArguments.AddRange(arguments);
+            prepare(member);
             cluster.Members.Add(member);
         }
 
