@@ -27,6 +27,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private readonly CancellationTokenSource _ending = new(TimeSpan.FromMinutes(1));
     private readonly ScriptedMember _member = new();
     private readonly ScriptedCall _call = new();
+    private readonly Account _account = new Accounts(1 << 30).Create();
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
     private ClientStream _stream = null!;
@@ -36,7 +37,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     {
         _server = await FakeServer.StartAsync(_member);
         _client = new EtcdClient(_server.Endpoint);
-        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
+        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()), [], "", _account);
         _running = _stream.RunAsync(_call, _call, _ending.Token);
     }
 
@@ -48,6 +49,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await _client.DisposeAsync();
         await _server.DisposeAsync();
         _ending.Dispose();
+        await Eventually.HoldsAsync(() => _account.Budget.Calls.Used == 0);
     }
 
     [Fact]
@@ -168,6 +170,22 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectChangeAsync(3);
         Send(new WatchRequest { CancelRequest = new() { WatchId = 1 } });
         Assert.True(await NextAsync() is { WatchId: 1, Canceled: true });
+    }
+
+    [Fact]
+    public async Task When_memory_is_short_the_proxy_refuses_a_new_range_but_not_another_watcher_of_a_known_one()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        using Reservation taken = _account.Reserve(evict: null);
+        Assert.True(taken.TryAdd(_account.Budget.Limit / 5 * 3));
+
+        Send(new WatchRequest { CreateRequest = new() { Key = ByteString.CopyFromUtf8("other") } });
+        Assert.EndsWith(MemoryBudget.ShortageText, (await NextAsync()).CancelReason);
+        await shared.Responses.WriteAsync(Change(3, LargeValue));
+        await ExpectChangeAsync(3);
+        Create(id: 2, startRevision: 0);
+        await AcceptAsync(startRevision: 0);
+        Assert.True(await NextAsync() is { WatchId: 2, Created: true, Canceled: false });
     }
 
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };

@@ -93,7 +93,10 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     public void Dispose()
     {
         Answers.Dispose();
-        _watcherMemory.ReleaseAll();
+        foreach (Watcher watcher in _watchers.Values)
+        {
+            Release(watcher.Request);
+        }
     }
 
     private async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, CancellationToken cancellation)
@@ -137,18 +140,20 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     private async Task CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
     {
         const long Refused = -1;
+        await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
         string? refusal = null;
         if (request.WatchId != 0 && _watchers.ContainsKey(request.WatchId))
         {
             refusal = "mvcc: duplicate watch ID provided on the WatchStream";
         }
-        else if (!_watcherMemory.TryCharge(Watcher.SizeOf(request)))
+        else if (!TryCharge(request))
         {
             refusal = $"rpc error: code = ResourceExhausted desc = {MemoryBudget.ShortageText}";
         }
 
         if (refusal is not null)
         {
+            CountAnswer();
             var answer = new WatchResponse
             {
                 Header = new ResponseHeader(),
@@ -162,7 +167,6 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             return;
         }
 
-        await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
         lock (_lock)
         {
@@ -192,8 +196,26 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
 
         ResponseHeader header = await watcher.EndAsync().ConfigureAwait(false);
-        _watcherMemory.Release(watcher.Size);
+        Release(watcher.Request);
         return header;
+    }
+
+    private bool TryCharge(WatchCreateRequest request)
+    {
+        if (!_watcherMemory.TryCharge(Watcher.SizeOf(request)))
+        {
+            return false;
+        }
+
+        bool fits = shared.Charges.TryAdd(SharedWatches.KeyOf(caller, request), account);
+        _watcherMemory.Release(fits ? 0 : Watcher.SizeOf(request));
+        return fits;
+    }
+
+    private void Release(WatchCreateRequest request)
+    {
+        _watcherMemory.Release(Watcher.SizeOf(request));
+        shared.Charges.Remove(SharedWatches.KeyOf(caller, request));
     }
 
     private long FreeId()

@@ -10,18 +10,24 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
 
+    public RangeCharges Charges { get; } = new();
+
+    /// <summary>Returns what all watchers have in common that can share a watch.</summary>
+    public static (string, ByteString) KeyOf(string caller, WatchCreateRequest request) =>
+        (caller, Comparable(request).ToByteString());
+
     /// <summary>
     /// Adds a watcher that is up to date to the shared watch of its range, which is created if necessary. Returns null if that
     /// watch has already delivered events that the watcher lacks.
     /// </summary>
     public SharedWatch? TryJoin(Watcher watcher, ClientStream stream, WatchCreateRequest wanted)
     {
-        WatchCreateRequest request = Comparable(wanted);
-        (string, ByteString) key = (stream.Caller, request.ToByteString());
+        (string, ByteString) key = KeyOf(stream.Caller, wanted);
         lock (_lock)
         {
             if (!_watches.TryGetValue(key, out SharedWatch? watch))
             {
+                WatchCreateRequest request = Comparable(wanted);
                 request.StartRevision = watcher.Next;
                 _watches[key] = watch = new SharedWatch(stream, request, metrics, ended => Remove(key, ended));
             }

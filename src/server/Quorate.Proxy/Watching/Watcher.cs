@@ -49,7 +49,7 @@ internal sealed class Watcher
     /// <summary>Whether the confirmation is queued.</summary>
     public bool IsCreated { get; private set; }
 
-    public long Size => SizeOf(_request);
+    public WatchCreateRequest Request => _request;
 
     /// <summary>
     /// The first revision whose events were not delivered yet. Only one side changes it at a time: the watcher itself, or the
