@@ -1,4 +1,3 @@
-using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
@@ -18,13 +17,13 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
     /// <summary>One frame can contain thousands of requests. After this many, the handler lets others have the thread.</summary>
     private const int RequestsInARow = 128;
 
-    private readonly Channel<(ArraySegment<byte> Frame, int Unread)> _requests =
-        Channel.CreateUnbounded<(ArraySegment<byte>, int)>(new UnboundedChannelOptions
-        {
-            SingleReader = true,
-            AllowSynchronousContinuations = true,
-        });
+    private readonly Lock _gate = new();
+    private readonly Queue<(ArraySegment<byte> Frame, int Unread)> _requests = new(1);
 
+    /// <summary>Wakes the reader, on the thread that completes it; null if the reader does not wait.</summary>
+    private TaskCompletionSource? _changed;
+    private Exception? _error;
+    private bool _hasEnded;
     private int _currentSize;
     private uint _read;
 
@@ -37,45 +36,86 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
         if (!call.Stream.TryCharge(SizeOf(frame)))
         {
             End(Shortage.Error());
+            return;
         }
-        else if (!_requests.Writer.TryWrite((frame, unread)))
+
+        TaskCompletionSource? changed;
+        lock (_gate)
         {
-            call.Stream.Release(SizeOf(frame));
+            if (_hasEnded)
+            {
+                call.Stream.Release(SizeOf(frame));
+                return;
+            }
+
+            _requests.Enqueue((frame, unread));
+            (changed, _changed) = (_changed, null);
         }
+
+        changed?.SetResult();
     }
 
     /// <summary>Ends the queue. If an error is given, the read after the last request throws it.</summary>
-    public void End(Exception? error) => _requests.Writer.TryComplete(error);
+    public void End(Exception? error)
+    {
+        TaskCompletionSource? changed;
+        lock (_gate)
+        {
+            (_error, _hasEnded) = (_hasEnded ? _error : error, true);
+            (changed, _changed) = (_changed, null);
+        }
 
-    public async Task<bool> MoveNext(CancellationToken cancellationToken)
+        changed?.SetResult();
+    }
+
+    /// <remarks>An async method could report the end only by throwing, which costs more than all else about it.</remarks>
+    public Task<bool> MoveNext(CancellationToken cancellationToken)
+    {
+        if (cancellationToken.IsCancellationRequested)
+        {
+            return Task.FromCanceled<bool>(cancellationToken);
+        }
+
+        (ArraySegment<byte> Frame, int Unread) next;
+        lock (_gate)
+        {
+            if (!_requests.TryDequeue(out next))
+            {
+                return _hasEnded ? EndResult() : WaitAsync(cancellationToken);
+            }
+        }
+
+        return ReadAsync(next.Frame, next.Unread);
+    }
+
+    private Task<bool> EndResult() => _error is null ? Task.FromResult(false) : Task.FromException<bool>(_error);
+
+    private Task<bool> WaitAsync(CancellationToken cancellation)
+    {
+        _changed = new TaskCompletionSource();
+        return _changed.Task.ContinueWith(static (_, queue) => ((RequestQueue<T>)queue!).MoveNext(CancellationToken.None), this,
+            cancellation, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default).Unwrap();
+    }
+
+    private async Task<bool> ReadAsync(ArraySegment<byte> frame, int unread)
     {
         if (++_read % RequestsInARow == 0)
         {
             await Task.Yield();
         }
 
-        while (await _requests.Reader.WaitToReadAsync(cancellationToken).ConfigureAwait(false))
+        call.Stream.Refill(unread);
+        if (parser.TryParse(frame, call, out int size) is not { } request)
         {
-            if (!_requests.Reader.TryRead(out (ArraySegment<byte> Frame, int Unread) next))
-            {
-                continue;
-            }
-
-            call.Stream.Refill(next.Unread);
-            if (parser.TryParse(next.Frame, call, out int size) is not { } request)
-            {
-                // The call's own job may be in use for a response.
-                (request, size) = await parser.ParseAsync(next.Frame, call, call.Account.StartJob()).ConfigureAwait(false);
-            }
-
-            call.Stream.Release(_currentSize + SizeOf(next.Frame));
-            OutputBuffer.Return(next.Frame.Array!);
-            call.Stream.Charge(size);
-            (Current, _currentSize) = (request, size);
-            return true;
+            // The call's own job may be in use for a response.
+            (request, size) = await parser.ParseAsync(frame, call, call.Account.StartJob()).ConfigureAwait(false);
         }
 
-        return false;
+        call.Stream.Release(_currentSize + SizeOf(frame));
+        OutputBuffer.Return(frame.Array!);
+        call.Stream.Charge(size);
+        (Current, _currentSize) = (request, size);
+        return true;
     }
 
     private static int SizeOf(ArraySegment<byte> frame) => Overhead + frame.Array!.Length;

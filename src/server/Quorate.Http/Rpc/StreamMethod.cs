@@ -74,7 +74,14 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
     {
         try
         {
-            await handler(requests, new ResponseStream(this, call), call).ConfigureAwait(false);
+            Task handling = handler(requests, new ResponseStream(this, call), call);
+            await handling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (TaskErrors.Of(handling) is { } failure)
+            {
+                call.End(failure);
+                return;
+            }
+
             call.Stream.End();
             call.End(Status.DefaultSuccess);
         }

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Calls;
@@ -55,16 +56,19 @@ internal sealed class ErrorTranslation(ServiceBinderBase binder) : ServiceBinder
     };
 
     /// <summary>Runs the handler of a streaming method, and translates its exceptions.</summary>
-    public static async Task TranslateAsync(IMethod method, Func<Task> handler, ServerCallContext call)
+    public static Task TranslateAsync(IMethod method, Func<Task> handler, ServerCallContext call)
     {
         try
         {
-            await handler().ConfigureAwait(false);
+            return handler().ContinueWith(ended => TaskErrors.Of(ended) is { } error ? Failed(error) : ended,
+                CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default).Unwrap();
         }
         catch (Exception error)
         {
-            throw Translate(method, error, call);
+            return Failed(error);
         }
+
+        Task Failed(Exception error) => Task.FromException(Translate(method, error, call));
     }
 
     /// <summary>
