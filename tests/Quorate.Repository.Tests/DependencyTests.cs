@@ -11,7 +11,7 @@ public sealed partial class DependencyTests
         ("CertificateContexts.cs", 1, "A_certificate_off_the_local_path_is_sent"),
         ("CustomRegionClient.cs", 1, "Requests_are_signed_for_the_region_as_it_was_spelled"),
         ("Ed25519Certificate.cs", 9, "An_Ed25519_key_signs_a_handshake"),
-        ("HandshakeAlerts.cs", 1, "A_client_needs_a_valid_unrevoked_certificate_from_the_trusted_CA"),
+        ("OpenSslConnection.cs", 1, "A_client_needs_a_valid_unrevoked_certificate_from_the_trusted_CA"),
         ("StreamWindows.cs", 2, "A_wide_window_may_exceed_the_limit_of_growth"),
     ];
 

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
+using Quorate.Http.Listening;
 using Quorate.Protocol;
 using static Quorate.Http.Tests.Calls;
 
@@ -23,6 +24,8 @@ public abstract class CallTestBase : IAsyncDisposable
     /// opened afterwards.
     /// </summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
+
+    private protected ConnectionLimit? ConnectionLimit { get; set; }
 
     /// <summary>The connection that was opened last.</summary>
     private protected TestConnection Client => _connections[^1];
@@ -67,7 +70,7 @@ public abstract class CallTestBase : IAsyncDisposable
     {
         _decoder = new HpackDecoder();
         _connections.Add(new TestConnection(head => head.Find("content-type") is null ? null : only ?? Service.Find(head),
-            new Http2Limits(), Accounts, unreadLimit));
+            new Http2Limits(), Accounts, unreadLimit, ConnectionLimit));
         byte[] setting = [0, 4, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(setting.AsSpan(2), window);
         settings ??= setting;

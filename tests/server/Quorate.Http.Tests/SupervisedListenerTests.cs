@@ -11,8 +11,6 @@ namespace Quorate.Http.Tests;
 /// <summary>The test plays Kestrel's accept loop, on a listener that allows one connection.</summary>
 public sealed class SupervisedListenerTests
 {
-    private const long MiB = 1 << 20;
-
     private readonly FakeTimeProvider _time = new();
     private readonly Port _port = new();
     private readonly List<string> _failures = [];
@@ -63,17 +61,6 @@ public sealed class SupervisedListenerTests
         Assert.Equal("the connection limit is reached; new connections wait", _lines[0]);
     }
 
-    [Theory]
-    [InlineData(16, 256, 256)]
-    [InlineData(128, 4778, 1575)]
-    [InlineData(512, 21162, 9137)]
-    [InlineData(1024, 43008, 19219)]
-    public void The_connection_limit_grows_with_the_container(long size, long plain, long withTls)
-    {
-        Assert.Equal(plain, ConnectionLimit.FitIn(size * MiB / 4 * 3, size * MiB, hasTls: false));
-        Assert.Equal(withTls, ConnectionLimit.FitIn(size * MiB / 4 * 3, size * MiB, hasTls: true));
-    }
-
     private void Check(int times)
     {
         for (int check = 0; check < times; check++)
@@ -86,7 +73,8 @@ public sealed class SupervisedListenerTests
     {
         var supervisor = new Supervisor(log: null, _time);
         supervisor.EndWith((_, error) => _failures.Add(error.Message));
-        var limit = new ConnectionLimit("test", () => 1, new EtcdLog(LogLevel.Info, (_, message, _) => _lines.Add(message)));
+        var limit = new ConnectionLimit("test", new ConnectionMemory(), most: 1,
+            new EtcdLog(LogLevel.Info, (_, message, _) => _lines.Add(message)));
         return new SupervisedListenerFactory(_port, limit, supervisor, _time)
         {
             IsPoolIdle = () => _isPoolIdle,

@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Tests;
 
@@ -24,11 +25,12 @@ internal sealed class TestConnection : IAsyncDisposable
     /// The server's writes block once the client has left this many bytes unread; 0 for no limit.
     /// </param>
     public TestConnection(Func<RequestHead, GrpcMethod?>? find = null, Http2Limits? limits = null, Accounts? accounts = null,
-        int unreadLimit = 0)
+        int unreadLimit = 0, ConnectionLimit? connectionLimit = null)
     {
         _toClient = new Pipe(new PipeOptions(pauseWriterThreshold: unreadLimit, resumeWriterThreshold: unreadLimit));
         var context = new DefaultConnectionContext("test", new Duplex(_toServer.Reader, _toClient.Writer),
             new Duplex(_toClient.Reader, _toServer.Writer));
+        context.Features.Set(connectionLimit);
         context.ConnectionClosed.Register(_toServer.Reader.CancelPendingRead);
         Server = new Http2Server(AnswerAsync, find ?? (_ => null),
             limits ?? new Http2Limits { MaxStreams = 100 }, new AccountFinder(accounts ?? new Accounts()));

@@ -30,8 +30,6 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     /// <summary>Under ASP.NET's name, a host would trace the requests to its embedded member as its own.</summary>
     private const string TraceSource = "Quorate.Http";
 
-    private bool _clientsHaveTls;
-
     private static readonly TimeSpan s_headerTime = TimeSpan.FromMinutes(5);
 
     /// <summary>Practically infinite. Kestrel would treat an infinite time as already over.</summary>
@@ -41,7 +39,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     private static readonly TimeSpan s_peerTime = TimeSpan.FromSeconds(5);
 
     /// <summary>All client ports share it.</summary>
-    private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(() => _clientsHaveTls, log);
+    private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(log);
 
     public void RegisterMetrics(MetricRegistry registry)
     {
@@ -124,7 +122,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
             return new SupervisedListenerFactory(plain, limit, supervisor, TimeProvider.System);
         }
 
-        _clientsHaveTls |= hasTls;
+        ClientLimit.Memory.HasTls |= hasTls;
         var connections = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions { MaxReadBufferSize = ReadAhead },
             services.GetRequiredService<ILogger<SocketConnectionContextFactory>>());
         var split = new SplitListenerFactory(sockets, connections, ClientLimit, supervisor, givesSockets,
@@ -185,6 +183,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
                     SplitSide.Http2 => HttpProtocols.Http2,
                     _ => ProtocolsWithTls(kind),
                 };
+                endpoint.Use(ConnectionGroup.Unwrap);
                 endpoint.Use(next => connection =>
                 {
                     connection.RemoteEndPoint = BoundSockets.Plain(connection.RemoteEndPoint);

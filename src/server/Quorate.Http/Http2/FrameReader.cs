@@ -6,7 +6,11 @@ namespace Quorate.Http.Http2;
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
 internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive, long share)
 {
-    private const int FirstInput = 4096;
+    /// <summary>In bytes. It is enough for a client that only watches and renews leases.</summary>
+    private const int FirstInput = 512;
+
+    /// <summary>The buffer's size once a read has filled it. It grows further only for a larger frame.</summary>
+    private const int BusyInput = 4096;
 
     /// <summary>
     /// After this many frames without waiting, the connection queues behind the other work of the thread pool. Otherwise a client
@@ -50,6 +54,11 @@ internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<bool> ReceiveAsync()
     {
+        if (_end == _input.Length && _end < BusyInput)
+        {
+            Array.Resize(ref _input, BusyInput);
+        }
+
         if (_start > 0)
         {
             _input.AsSpan(_start, _end - _start).CopyTo(_input);

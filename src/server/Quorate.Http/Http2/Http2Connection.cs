@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
@@ -42,7 +43,7 @@ internal sealed class Http2Connection
         _keepAlive = new KeepAliveTimer(server.Limits);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
-        _streams = new StreamTable(server, _writer);
+        _streams = new StreamTable(server, _writer, context.Features.Get<ConnectionLimit>());
         _delivery = new DeliveryTracker(_writer);
         _scheduler = new ResponseScheduler(_writer, _streams, _delivery, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
@@ -71,7 +72,15 @@ internal sealed class Http2Connection
     {
         using CancellationTokenRegistration closing =
             Features.Get<IConnectionLifetimeNotificationFeature>()?.ConnectionClosedRequested.Register(Shutdown) ?? default;
-        Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(state => ((Http2Connection)state).CheckAlive(), this);
+        if (Features.Get<DetachableConnection>() is { } detachable)
+        {
+            detachable.Detach(CheckAlive);
+        }
+        else
+        {
+            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => CheckAlive(Environment.TickCount64), this);
+        }
+
         bool isBroken = false;
         try
         {
@@ -326,10 +335,10 @@ internal sealed class Http2Connection
         _sender.Send();
     }
 
-    /// <summary>Pings a silent client, and closes the connection if it does not answer in time. Called every second.</summary>
-    private void CheckAlive()
+    /// <summary>Pings a silent client, and closes the connection if it does not answer in time.</summary>
+    /// <returns>The time of the next check.</returns>
+    private long CheckAlive(long now)
     {
-        long now = Environment.TickCount64;
         switch (_keepAlive.Check(now))
         {
             case KeepAliveTimer.Step.Disconnect:
@@ -344,6 +353,8 @@ internal sealed class Http2Connection
                 _sender.Send();
                 break;
         }
+
+        return _keepAlive.NextCheck;
     }
 
     /// <summary>Tells the client to open no more streams. After an error, the connection is closed as well.</summary>

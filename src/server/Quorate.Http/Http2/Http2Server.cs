@@ -15,6 +15,12 @@ internal sealed class Http2Server(
 {
     private readonly ConcurrentDictionary<Http2Connection, bool> _connections = [];
 
+    /// <summary>The dictionary's own count takes all of its locks.</summary>
+    private int _count;
+
+    /// <summary>The memory of a stream, or of a call that waits for long, with its handler, in bytes.</summary>
+    public int StreamSize { get; init; } = 16 * 1024;
+
     public RequestDelegate Handler => handler;
 
     public Http2Limits Limits => limits;
@@ -25,7 +31,7 @@ internal sealed class Http2Server(
     /// The bytes by which a new connection sizes its windows and its buffer. A few connections can have large ones. Those of
     /// hundreds must fit into the budget if all send at once.
     /// </summary>
-    public long NextShare => finder.Accounts.Budget.Limit / 16 / (_connections.Count + 1);
+    public long NextShare => finder.Accounts.Budget.Limit / 16 / (Volatile.Read(ref _count) + 1);
 
     public GrpcMethod? FindGrpcMethod(RequestHead head) => findGrpcMethod(head);
 
@@ -39,6 +45,7 @@ internal sealed class Http2Server(
     {
         var connection = new Http2Connection(context, ChannelOf(context), this);
         _connections.TryAdd(connection, true);
+        Interlocked.Increment(ref _count);
         try
         {
             await connection.RunAsync().ConfigureAwait(false);
@@ -46,6 +53,7 @@ internal sealed class Http2Server(
         finally
         {
             _connections.TryRemove(connection, out _);
+            Interlocked.Decrement(ref _count);
         }
     }
 

@@ -47,6 +47,9 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// <summary>Whether the client has sent its whole request.</summary>
     public bool HasEnded { get; set; }
 
+    /// <summary>Whether <see cref="StreamTable.TryCount"/> has counted it.</summary>
+    public bool IsCounted { get; set; }
+
     /// <summary>Whether the stream is closed, so that nothing more may be written.</summary>
     public bool IsClosed { get; set; }
 

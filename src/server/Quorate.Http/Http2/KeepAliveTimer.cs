@@ -24,10 +24,13 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
         Disconnect,
     }
 
+    /// <summary>The time before which a <see cref="Check"/> is needless. It is in the past while a ping is unanswered.</summary>
+    public long NextCheck => Volatile.Read(ref _lastReceivedAt) + (long)limits.KeepAliveInterval.TotalMilliseconds;
+
     /// <summary>Restarts the time for which the client has been silent.</summary>
     public void RecordActivity() => _lastReceivedAt = Environment.TickCount64;
 
-    /// <summary>Checks whether the client has been silent for too long. Called every second.</summary>
+    /// <summary>Checks whether the client has been silent for too long.</summary>
     /// <param name="now">The value of <see cref="Environment.TickCount64"/>.</param>
     public Step Check(long now)
     {

@@ -19,8 +19,8 @@ internal sealed class RequestReceiver(
     /// <summary>The memory of a unary call in bytes, apart from its headers and messages.</summary>
     private const int CallSize = 1024;
 
-    /// <summary>The same for streams, calls that wait, and plain HTTP requests. They have tasks, queues and timers.</summary>
-    private const int LongCallSize = 8 * 1024;
+    /// <summary>The same for plain HTTP requests. They have tasks, queues and timers.</summary>
+    private const int ExchangeSize = 8 * 1024;
 
     private readonly HeaderBlockReader _headers = new(connection.Server, connection.Accounts.Own);
 
@@ -163,10 +163,7 @@ internal sealed class RequestReceiver(
     private void Begin(Http2Stream stream)
     {
         stream.HasEnded = _headers.EndsStream;
-        int size = stream.Head.GrpcMethod is { IsStream: false, IsEndless: false } ? CallSize : LongCallSize;
-        bool isLasting = stream.Head.GrpcMethod is { IsStream: true } or { IsEndless: true };
-        MemoryBudget budget = stream.Account.Budget;
-        if (!stream.TryCharge(size + stream.Head.Size, isLasting ? budget.StreamHeadroom : budget.CallHeadroom))
+        if (!TryCharge(stream))
         {
             RefuseForMemory(stream);
             return;
@@ -192,6 +189,16 @@ internal sealed class RequestReceiver(
         {
             ReceiveBody(stream, default, isLast: true);
         }
+    }
+
+    private bool TryCharge(Http2Stream stream)
+    {
+        (RequestHead head, MemoryBudget budget) = (stream.Head, stream.Account.Budget);
+
+        // The budget leaves twice its size for the garbage of calls. A lasting stream makes little, so half of it counts.
+        return head.GrpcMethod is { IsStream: true } or { IsEndless: true }
+            ? streams.TryCount(stream) && stream.TryCharge((connection.Server.StreamSize / 2) + head.Size, budget.StreamHeadroom)
+            : stream.TryCharge((head.GrpcMethod is null ? ExchangeSize : CallSize) + head.Size, budget.CallHeadroom);
     }
 
     private static void RefuseForMemory(Http2Stream stream)

@@ -1,10 +1,13 @@
+using Quorate.Http.Listening;
+
 namespace Quorate.Http.Http2;
 
 /// <summary>
 /// The open streams of a connection, and the ways in which a stream closes (RFC 9113 §5.1). The caller must hold the connection's
 /// lock.
 /// </summary>
-internal sealed class StreamTable(Http2Server server, FrameBuffer writer)
+/// <param name="limit">Null if the listener has none.</param>
+internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];
 
@@ -19,6 +22,9 @@ internal sealed class StreamTable(Http2Server server, FrameBuffer writer)
     public bool HasRoom => !IsClosing && _open.Count < server.Limits.MaxStreams;
 
     public void Add(Http2Stream stream) => _open.Add(stream.Id, stream);
+
+    /// <summary>Counts a new stream against the listener's limit until it closes. This needs no lock.</summary>
+    public bool TryCount(Http2Stream stream) => stream.IsCounted = limit?.TryAddStream(server.StreamSize) ?? true;
 
     /// <summary>Returns a stream; null if it is not open.</summary>
     public Http2Stream? Find(uint id) => _open.GetValueOrDefault(id);
@@ -66,7 +72,11 @@ internal sealed class StreamTable(Http2Server server, FrameBuffer writer)
     private void Close(Http2Stream stream, bool isReset)
     {
         stream.IsClosed = true;
-        _open.Remove(stream.Id);
+        if (_open.Remove(stream.Id) && stream.IsCounted)
+        {
+            limit?.Memory.RemoveStream(server.StreamSize);
+        }
+
         if (stream.Pending is { } pending)
         {
             stream.Pending = null;

@@ -20,7 +20,9 @@ internal sealed class ConnectionAcceptor
     private readonly SocketConnectionContextFactory _connections;
     private readonly Dictionary<SplitSide, Channel<ConnectionContext>> _sides;
     private readonly EndPoint _address;
-    private readonly bool _givesSockets;
+
+    /// <summary>Null if Kestrel serves all protocols.</summary>
+    private readonly ConnectionGroup? _group;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
         Supervisor supervisor, bool givesSockets, IReadOnlyList<SplitSide> sides)
@@ -29,9 +31,14 @@ internal sealed class ConnectionAcceptor
         _connections = connections;
         _limit = limit;
         _supervisor = supervisor;
-        _givesSockets = givesSockets;
         _address = listener.LocalEndPoint!;
         _sides = sides.ToDictionary(side => side, _ => Channel.CreateUnbounded<ConnectionContext>());
+        if (givesSockets)
+        {
+            _group = new ConnectionGroup(supervisor) { LocalEndPoint = _address };
+            _sides[sides[0]].Writer.TryWrite(_group);
+        }
+
         supervisor.Require("listener", AcceptAsync());
     }
 
@@ -85,12 +92,12 @@ internal sealed class ConnectionAcceptor
                 socket.NoDelay = true;
             }
 
-            ConnectionContext connection = _givesSockets && side == SplitSide.Http2
+            ConnectionContext connection = _group is not null && side == SplitSide.Http2
                 ? new SocketConnectionContext(socket)
                 : _connections.Create(socket);
             connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
             _limit.LeaveWhenClosed(connection);
-            if (!channel.Writer.TryWrite(connection))
+            if (!channel.Writer.TryWrite(_group is null ? connection : new DetachableConnection(connection, _group)))
             {
                 await connection.DisposeAsync().ConfigureAwait(false);
             }

@@ -9,17 +9,14 @@ namespace Quorate.Http.Listening;
 /// Limits the number of open connections of one kind. Further ones wait in the operating system's queue. So the process keeps
 /// memory and file descriptors for its own work, for its peers and for probes. It is thread-safe.
 /// </summary>
-/// <param name="most">Returns the current limit. Each further port of the same kind may exceed it by one.</param>
-internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
+/// <param name="most">The limit if memory is ample.</param>
+internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long most, EtcdLog log)
 {
     /// <summary>The number of file descriptors that are not available to clients; the same as in etcd.</summary>
     public const int Reserved = 150;
 
     /// <summary>The time between attempts to accept a connection during a shortage.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
-
-    /// <summary>Memory never lowers a limit below this number.</summary>
-    private const int Least = 256;
 
     private const int AcceptsInARow = 16;
     private const long WarningMilliseconds = 60_000;
@@ -36,28 +33,20 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
 
     public long Open => Volatile.Read(ref _open);
 
-    public long Most => most();
+    /// <summary>The current limit. Each further port of the same kind may exceed it by one.</summary>
+    public long Most => Math.Min(most, memory.Capacity);
 
-    public static ConnectionLimit ForClients(Func<bool> hasTls, EtcdLog log)
+    public ConnectionMemory Memory => memory;
+
+    public static ConnectionLimit ForClients(EtcdLog log)
     {
         double files = ProcessMetrics.FileLimit();
-        long byFiles = files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1);
-        return new("client", () => Math.Min(byFiles, FitNow(hasTls())), log);
+        return new("client", new ConnectionMemory(), files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1), log);
     }
 
     /// <summary>Peers and monitoring must get connections while clients are at their limit.</summary>
-    public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) => new(kind, () => FitNow(hasTls), log);
-
-    /// <summary>Returns how many idle connections fit. Most memory of TLS is OpenSSL's, which is not on the heap.</summary>
-    /// <param name="heap">The limit of the managed heap in bytes. Connections get two thirds of what starts free.</param>
-    /// <param name="total">The memory of the container or the host in bytes.</param>
-    public static long FitIn(long heap, long total, bool hasTls)
-    {
-        const long BaseHeap = 12 << 20, BaseTotal = 48 << 20;
-        const long PlainHeap = 12 << 10, TlsHeap = 16 << 10, TlsTotal = 52 << 10;
-        long room = (heap - BaseHeap) / 3 * 2;
-        return Math.Max(hasTls ? Math.Min(room / TlsHeap, (total - BaseTotal) / TlsTotal) : room / PlainHeap, Least);
-    }
+    public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
+        new(kind, new ConnectionMemory { HasTls = hasTls }, long.MaxValue, log);
 
     /// <summary>Waits until another connection is allowed.</summary>
     public async Task WaitForRoomAsync(CancellationToken cancellation)
@@ -82,7 +71,17 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
         connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
     }
 
-    private static long FitNow(bool hasTls) => FitIn(ProcessMemory.Heap, ProcessMemory.Total, hasTls);
+    /// <summary>Counts a stream of this many bytes in <see cref="Memory"/>. Returns false if it must be refused.</summary>
+    public bool TryAddStream(long bytes)
+    {
+        bool fits = memory.TryAddStream(bytes, Open);
+        if (!fits)
+        {
+            Warn("connections and streams fill their memory; new streams are refused");
+        }
+
+        return fits;
+    }
 
     /// <summary>
     /// Keys and calls share the heap, so it can run short below the limit. That slows a surge down, but locks nobody out: the
@@ -100,7 +99,7 @@ internal sealed class ConnectionLimit(string kind, Func<long> most, EtcdLog log)
 
         // Connections that close again at once, such as probes, need no pause.
         long end = Environment.TickCount64 + SlowMilliseconds;
-        while (Open > Math.Max(Least, _openAtPause) && ProcessMemory.IsShort)
+        while (Open > Math.Max(ConnectionMemory.Least, _openAtPause) && ProcessMemory.IsShort)
         {
             if (Environment.TickCount64 >= end)
             {

@@ -6,9 +6,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace Quorate.Http.Listening;
 
-/// <summary>
-/// A connection without TLS whose socket is read and written directly. Kestrel only counts it among its open connections.
-/// </summary>
+/// <summary>A connection without TLS whose socket is read and written directly.</summary>
 internal sealed class SocketConnectionContext : ConnectionContext
 {
     private readonly CancellationTokenSource _closed = new();

@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Reflection;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
@@ -22,22 +21,18 @@ internal static unsafe class HandshakeAlerts
     private const int CertificateRevoked = 23;
     private const int BadCertificate = 28;
 
-    // Another version of .NET may use OpenSSL's callback itself, or keep something else in the field.
-    private static readonly FieldInfo? s_connection = OpenSsl.IsAvailable && Environment.Version.Major == 10
-        ? typeof(SslStream).GetField("_securityContext", BindingFlags.Instance | BindingFlags.NonPublic) : null;
-
     /// <summary>
     /// Installs <see cref="TlsAttempt.Verify"/>. The stream must not allow resumption, so that it has its own OpenSSL context.
     /// </summary>
     /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
     public static bool TryInstall(SslStream? stream)
     {
-        if (s_connection is null)
+        if (!OpenSslConnection.IsAvailable)
         {
             return true;
         }
 
-        if (stream is null || s_connection.GetValue(stream) is not SafeHandle { IsClosed: false, IsInvalid: false } handle)
+        if (OpenSslConnection.Of(stream) is not { } handle)
         {
             return false;
         }

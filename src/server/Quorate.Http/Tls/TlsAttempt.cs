@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Listening;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
 
@@ -17,7 +18,11 @@ internal sealed class TlsAttempt
     /// </summary>
     public static readonly AsyncLocal<TlsAttempt?> Current = new();
 
+    private long _native;
+
     public EndPoint? Caller { get; init; }
+
+    public ConnectionMemory? Memory { get; init; }
 
     /// <summary>The TLS stream; null until the client's hello has arrived.</summary>
     public SslStream? Stream { get; set; }
@@ -68,6 +73,13 @@ internal sealed class TlsAttempt
 
     /// <summary>Whether the caller closed the connection before the end of the handshake, without being refused.</summary>
     public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
+
+    /// <summary>Records how many bytes more than for an ordinary connection OpenSSL holds from now on.</summary>
+    public void CountNative(long bytes)
+    {
+        Memory?.AddNative(bytes - _native);
+        _native = bytes;
+    }
 
     private static bool IsEof(Exception failure) =>
         failure is IOException || OpenSslReason.Of(failure) == OpenSslReason.UnexpectedEof;

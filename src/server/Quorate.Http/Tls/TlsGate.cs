@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Quorate.Http.Listening;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;
 using Quorate.Transport.Tls;
@@ -20,6 +21,9 @@ namespace Quorate.Http.Tls;
 /// <param name="checksAddress">Whether a certificate must be valid for the address from which its owner connects (§10.3).</param>
 internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
 {
+    /// <summary>What OpenSSL holds only during a handshake, in bytes.</summary>
+    private const int HandshakeSize = 40 << 10;
+
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(10);
@@ -29,6 +33,9 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
 
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
+
+    /// <summary>In bytes. In these cases .NET gives each connection an OpenSSL context of its own.</summary>
+    private int ContextSize => tls.DemandsCertificate || _suites.Count > 0 ? 20 << 10 : 0;
 
     public void Guard(ListenOptions endpoint)
     {
@@ -44,7 +51,8 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     /// <summary>Runs the handshake and logs the reason if the connection was refused.</summary>
     private async Task RunHandshakeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        var attempt = new TlsAttempt { Caller = connection.RemoteEndPoint };
+        ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
+        var attempt = new TlsAttempt { Caller = connection.RemoteEndPoint, Memory = memory };
         TlsAttempt.Current.Value = attempt;
         connection.Items[typeof(TlsAttempt)] = attempt;
         IDuplexPipe transport = connection.Transport;
@@ -54,7 +62,16 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             connection.Transport = new HandshakePipe(transport, attempt);
         }
 
-        await next(connection).ConfigureAwait(false);
+        attempt.CountNative(HandshakeSize + ContextSize);
+        try
+        {
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            attempt.CountNative(0);
+        }
+
         if (!attempt.IsAdmitted)
         {
             LogRejection(attempt);
@@ -148,6 +165,8 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     {
         var attempt = (TlsAttempt)connection.Items[typeof(TlsAttempt)]!;
         TlsAttempt.Current.Value = null;
+        OpenSslConnection.ReleaseIdleBuffers(attempt.Stream);
+        attempt.CountNative(ContextSize);
         if (checksAddress && attempt.Certificate is { } certificate && tls.ChecksAddressOf(certificate)
             && connection.RemoteEndPoint is IPEndPoint caller)
         {

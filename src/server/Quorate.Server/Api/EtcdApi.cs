@@ -72,7 +72,10 @@ public sealed class EtcdApi
         {
             _http2 = new Http2Server(application.Build(),
                 head => mayAnswerDirectly && CallHead.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
-                _context.Options.Http2, _context.AccountFinder);
+                _context.Options.Http2, _context.AccountFinder)
+            {
+                StreamSize = 7 * 1024,
+            };
         }
     }
 
