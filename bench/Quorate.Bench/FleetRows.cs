@@ -11,6 +11,9 @@ namespace Quorate.Bench;
 /// </summary>
 internal static class FleetRows
 {
+    private const string Completed = "completed";
+    private const string Peak = "own MiB of all, peak";
+
     private static readonly TimeSpan s_sampleInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_startTime = TimeSpan.FromMinutes(2);
 
@@ -53,13 +56,19 @@ internal static class FleetRows
             double[] counts = [.. GoRows.ReadLine(load).Split(' ').Select(double.Parse)];
             return
             [
-                new("lost leases", counts[0]), new("lost events", counts[1]), new("repeated events", counts[2]),
-                new("connections per client", counts[3] / clients), new("s to join", joining),
+                new(Completed, 1), new("lost leases", counts[0]), new("lost events", counts[1]),
+                new("repeated events", counts[2]), new("connections per client", counts[3] / clients), new("s to join", joining),
                 new("s from SIGTERM to exit", restarts.Max(each => each.Stop)),
                 new("s from SIGTERM until all are current", restarts.Max(each => each.Current)),
                 new("CPU s to join", joined - before), new("CPU s in all", cpu),
-                new("own MiB of all, joined", joinedMiB), new("own MiB of all, peak", peak),
+                new("own MiB of all, joined", joinedMiB), new(Peak, peak),
             ];
+        }
+        catch (IOException error)
+        {
+            // A cluster may never recover from the surge. That is a result, and the other program still gets its turn.
+            Console.Error.WriteLine(error.Message);
+            return [new(Completed, 0), new(Peak, peak)];
         }
         finally
         {
