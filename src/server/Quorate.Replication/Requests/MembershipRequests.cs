@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -85,6 +86,16 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         catch (EtcdException error) when (mayHaveSucceeded && (error.Kind == EtcdErrorKind.MemberNotLearner || IsVoter()))
         {
             // An earlier attempt has promoted the learner, and only its response was lost.
+        }
+        catch (EtcdException error) when (mayHaveSucceeded && error.Kind is EtcdErrorKind.LearnerNotReady
+            or EtcdErrorKind.UnhealthyCluster or EtcdErrorKind.NotLeader)
+        {
+            // A new leader knows nothing of the learner's progress yet, but may have the earlier attempt in its log.
+            await reads.WaitAsync(cancellation).ConfigureAwait(false);
+            if (!IsVoter())
+            {
+                throw EtcdErrors.TimedOut.With($"an earlier attempt may still promote the learner; the last got {error.Message}");
+            }
         }
 
         bool IsVoter() => local.Cluster.Members.GetValueOrDefault(id) is { IsLearner: false };

@@ -33,6 +33,24 @@ public sealed class PromotionTests
     }
 
     [Fact]
+    public void A_promotion_succeeds_if_the_next_leader_refuses_its_repetition_before_it_is_applied()
+    {
+        Start();
+        _cluster.Leader.ResponseTime = TimeSpan.FromMinutes(1);
+        _learner.PromotionRefusal = Protocol.EtcdErrors.LearnerNotReady;
+        _other.MayRun = loop => loop != "applier";
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        _cluster.Until(() => !_learner.Running.IsLearner);
+        _cluster.MoveLeader(_learner);
+        _cluster.RunFor(TimeSpan.FromMilliseconds(500));
+        _other.MayRun = null;
+
+        _cluster.Wait(promotion);
+
+        Assert.False(_other.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    [Fact]
     public void A_learner_is_not_promoted_while_a_Go_member_lists_it_as_a_voter()
     {
         Start();

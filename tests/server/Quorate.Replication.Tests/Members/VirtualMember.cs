@@ -84,6 +84,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>How long this member's responses to its peers' requests for hashes and promotions take.</summary>
     public TimeSpan ResponseTime { get; set; }
 
+    /// <summary>If set, this member's response to every promotion that a peer forwards.</summary>
+    public EtcdException? PromotionRefusal { get; set; }
+
     public Func<MemberOptions, MemberOptions> Adjust { get; set; } = options => options;
 
     public MemberOptions Options(bool joins) => Adjust(new MemberOptions
@@ -286,7 +289,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
     {
         VirtualMember peer = cluster.Find(leader.Id);
-        await peer.Running.PromoteLocalAsync(id, cancellation).ConfigureAwait(false);
+        await (peer.PromotionRefusal is { } refusal ? throw refusal : peer.Running.PromoteLocalAsync(id, cancellation))
+            .ConfigureAwait(false);
         await cluster.Time.PauseAsync(peer.ResponseTime, cancellation).ConfigureAwait(false);
     }
 
