@@ -156,7 +156,7 @@ public sealed partial class MemberMetrics
         // Only a client has endpoints.
         foreach (ConcernKind kind in Enum.GetValues<ConcernKind>())
         {
-            if (kind is not (ConcernKind.OtherCluster or ConcernKind.SilentEndpoint))
+            if (kind != ConcernKind.SilentEndpoint)
             {
                 yield return ([Concern.NameOf(kind)], verdict.Concerns.Count(concern => concern.Kind == kind));
             }

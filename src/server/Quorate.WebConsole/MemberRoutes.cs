@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Members;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 
@@ -35,7 +36,8 @@ internal static class MemberRoutes
     public static async Task<JsonObject> PlanJoinAsync(ConsoleCall call)
     {
         MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
-        IEnumerable<string> urls = members.Where(member => !member.IsLearner).SelectMany(member => member.ClientUrls);
+        IEnumerable<string> urls = members.Where(member => !member.IsLearner)
+            .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls));
         return new JsonObject { ["command"] = VerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
     }
 

@@ -40,6 +40,23 @@ public sealed class ClusterVerdictTests
         string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
 
+    [Fact]
+    public void No_removal_is_suggested_while_a_learner_joins() => Assert.DoesNotContain("remove",
+        string.Join(' ', new ClusterVerdict([.. "RRu".Select(Member)], true).Concerns), StringComparison.OrdinalIgnoreCase);
+
+    [Theory]
+    [InlineData("http://0.0.0.0:12379", "http://10.0.0.1:2380", "http://10.0.0.1:12379")]
+    [InlineData("https://[::]:2379", "http://m1:2380", "https://m1:2379")]
+    [InlineData("http://0.0.0.0:2379", "http://localhost:2380", "http://HOST:2379")]
+    [InlineData("http://0.0.0.0:2379", "http://0.0.0.0:2380", "http://HOST:2379")]
+    public void A_suggested_join_command_has_no_wildcard_address(string client, string peer, string expected)
+    {
+        MemberObservation first = Member('R', 0) with { ClientUrls = [client], PeerUrls = [peer] };
+
+        Assert.Equal($"etcd --name NAME --join {expected},http://m2:2379",
+            new ClusterVerdict([first, Member('R', 1)], true).Concerns[0].Command);
+    }
+
     [Theory]
     [InlineData("m1")]
     [InlineData("a1")]

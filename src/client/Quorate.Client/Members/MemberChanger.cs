@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 
@@ -224,7 +225,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             Report(new(MemberChangeStep.WaitingForStart, $"Waiting for {goal.Name ?? "the new member"} to start")
             {
                 Name = goal.Name,
-                JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1).SelectMany(voter => voter.ClientUrls)],
+                JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1)
+                    .SelectMany(voter => DialableUrls.Of(voter.ClientUrls, voter.PeerUrls))],
                 Addition = absent is null ? null : new(MemberGoal.InfoOf(absent), [.. Verdict.Members.Select(MemberGoal.InfoOf)]),
             });
         }

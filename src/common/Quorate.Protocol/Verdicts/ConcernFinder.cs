@@ -58,9 +58,10 @@ internal static class ConcernFinder
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));
         if (cluster.Voters % 2 == 0)
         {
-            found.Add(new Concern(ConcernKind.EvenVoters, 0,
-                $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}. Remove one, or add one",
-                JoinCommand(cluster)));
+            string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
+            found.Add(cluster.Members.Any(member => member.IsLearner)
+                ? new Concern(ConcernKind.EvenVoters, 0, $"{fault}. That changes when a learner is promoted")
+                : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one", JoinCommand(cluster)));
         }
 
         MemberObservation[] limited = [.. cluster.Members.Where(member => member.Quota is not null)];
@@ -107,8 +108,15 @@ internal static class ConcernFinder
     private static Concern Absent(ClusterVerdict cluster, MemberObservation member)
     {
         string peers = string.Join(',', member.PeerUrls);
+        bool hasOtherData = cluster.Members.SelectMany(each => each.Findings)
+            .Any(each => each.Kind == ConcernKind.OtherCluster && each.MemberId == member.Id);
+
+        // A learner publishes itself only when it has caught up, which can take minutes.
+        bool mayBeJoining = member is { IsLearner: true, Condition: MemberCondition.Unstarted };
         string fault = member.Condition switch
         {
+            _ when hasOtherData => $"is missing, because a member of another cluster runs at {peers}",
+            _ when mayBeJoining => $"has not finished joining. Unless it is running, start it with the peer URL {peers}",
             MemberCondition.Unstarted => $"has never started. Start it with the peer URL {peers}",
             MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
             MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
@@ -119,7 +127,8 @@ internal static class ConcernFinder
         var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,
             $"{(member.IsLearner ? "Learner" : "Voter")} {member.Label} {fault}");
         string verb = VerbFor(member);
-        return cluster.FailureTolerance < 0 || member.Condition is MemberCondition.Isolated or MemberCondition.Behind ? concern
+        bool mayRun = hasOtherData || mayBeJoining || member.Condition is MemberCondition.Isolated or MemberCondition.Behind;
+        return cluster.FailureTolerance < 0 || mayRun ? concern
             : concern with
             {
                 Text = $"{concern.Text}. If it is gone for good, {verb} it",
@@ -143,7 +152,7 @@ internal static class ConcernFinder
     private static string JoinCommand(ClusterVerdict cluster)
     {
         string urls = string.Join(',', cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
-            .SelectMany(member => member.ClientUrls).Where(IsPlain));
+            .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls)).Where(IsPlain));
         string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
         return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}";
     }

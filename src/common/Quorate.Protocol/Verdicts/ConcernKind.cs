@@ -51,7 +51,7 @@ public enum ConcernKind
     /// <summary>A member is running, but another one cannot connect to its peer URL.</summary>
     PeerUnreachable,
 
-    /// <summary>An endpoint of the client leads to another cluster.</summary>
+    /// <summary>An endpoint of the client, or the peer URL of a member, leads to another cluster.</summary>
     OtherCluster,
 
     /// <summary>An endpoint of the client does not respond, and is not the URL of a member that is down.</summary>

@@ -7,9 +7,18 @@ namespace Quorate.Etcdutl.Commands;
 internal static class SnapshotRestoreCommand
 {
     /// <summary>Reads the flags of <see cref="RestoreFlags.AddMember"/> that describe the cluster.</summary>
-    public static NewCluster ReadCluster(FlagSet flags) => NewCluster.Parse(flags.Text("name"),
-        flags.Text("initial-advertise-peer-urls"), flags.Text("initial-cluster"), flags.Text("initial-cluster-token"),
-        UtlContext.Log);
+    /// <remarks>
+    /// Without flags for the cluster, no other host has to compute the same ids. They are then random, because all such restores
+    /// would otherwise pass for one cluster.
+    /// </remarks>
+    public static NewCluster ReadCluster(FlagSet flags)
+    {
+        string token = flags.IsSet("initial-cluster") || flags.IsSet("initial-cluster-token")
+            ? flags.Text("initial-cluster-token")
+            : Guid.NewGuid().ToString();
+        return NewCluster.Parse(flags.Text("name"), flags.Text("initial-advertise-peer-urls"), flags.Text("initial-cluster"),
+            token, UtlContext.Log);
+    }
 
     public static int Run(UtlContext context)
     {

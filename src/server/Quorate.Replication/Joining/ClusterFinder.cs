@@ -29,14 +29,15 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
 
     /// <summary>Returns the answers of all members at the URLs, and why the other addresses gave none.</summary>
     public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
-        CancellationToken cancellation)
+        CancellationToken cancellation, TimeSpan? timeout = null)
     {
         HashSet<JoinEndpoint> failed = ++_looks % PatientLooks == 0 ? [] : _failed;
         Outcome<MemberListing>[] outcomes = await Outcome<MemberListing>.OfAllAsync(network, urls, endpoint =>
-            network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : s_timeout,
+            network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : timeout ?? s_timeout,
                 cancellation), cancellation).ConfigureAwait(false);
         List<MemberListing> answers = [.. outcomes.Select(each => each.Answer).OfType<MemberListing>()];
-        _failed = answers.Count == 0 ? [] : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
+        _failed = answers.Count == 0 || timeout is not null ? []
+            : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
         return (answers, [.. outcomes.Where(each => each.Answer is null)]);
     }
 
@@ -56,7 +57,14 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             .FindAll(answer => answer.ClusterId == last.ClusterId);
     }
 
-    public static void CheckOneCluster(List<MemberListing> answers)
+    /// <summary>Returns the history of each member that has answered; null where its peer port does not tell one.</summary>
+    public Task<History?[]> AskHistoriesAsync(List<MemberListing> answers, CancellationToken cancellation) =>
+        Task.WhenAll(answers.Select(async answer => answer.Sender is { } sender
+            && await AskPeerAsync(sender, cancellation).ConfigureAwait(false) is { } told && told.ClusterId == answer.ClusterId
+                ? told.History
+                : null));
+
+    public async Task CheckOneClusterAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
         if (answers.Find(answer => answer.ClusterId != answers[0].ClusterId) is { } other)
         {
@@ -65,6 +73,20 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             {
                 Advice = "list only the members of one cluster in --join, or stop the cluster that you do not want",
             };
+        }
+
+        // ConfirmAsync compares the histories of voters that list each other.
+        if (answers.TrueForAll(answer => answers.TrueForAll(each => each.Members.Any(member =>
+            member.PeerUrls.SequenceEqual(answer.Sender?.PeerUrls ?? [])))))
+        {
+            return;
+        }
+
+        History?[] histories = await AskHistoriesAsync(answers, cancellation).ConfigureAwait(false);
+        int first = Array.FindIndex(histories, history => history is not null);
+        if (first >= 0 && Array.FindIndex(histories, history => History.Differ(histories[first], history)) is >= 0 and int second)
+        {
+            throw TwoHistories($"{answers[first].Endpoint}", histories[first], $"{answers[second].Endpoint}", histories[second]);
         }
     }
 
@@ -116,8 +138,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
 
             if (first is { } seen && History.Differ(seen.History, answer.History))
             {
-                throw new WaitException("waiting, because there are two clusters with the same id",
-                    $"{seen.Voter.Label} has lineage {seen.History}, and {voter.Label} {answer.History}", History.Advice);
+                throw TwoHistories(seen.Voter.Label, seen.History, voter.Label, answer.History);
             }
 
             first ??= answer.History is { } history ? (voter, history) : null;
@@ -142,7 +163,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         return agreeing.Count >= Majority.Of(voters.Length) ? agreeing
             : throw new WaitException("waiting for a majority of the voters to respond at their peer URLs",
                 string.Join("; ", faults),
-                voters.All(voter => Preflight.IsOnLoopback(voter.PeerUrls)) && network.IsOnOtherHost(listing.Endpoint)
+                voters.All(voter => voter.PeerUrls.AreOnLoopback()) && network.IsOnOtherHost(listing.Endpoint)
                     ? $"{Preflight.Loopback}: restart the voters with --join and without URLs on localhost"
                     : $"check the firewall and this member's --peer-* certificates, or {Recovery}");
     }
@@ -176,6 +197,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             throw new WaitException(waitsFor, error.Message, error.Advice);
         }
     }
+
+    private static WaitException TwoHistories(string one, History? ofOne, string other, History? ofOther) =>
+        new("waiting, because there are two clusters with the same id", $"{one} has lineage {ofOne}, and {other} {ofOther}",
+            History.Advice);
 
     private static WaitException NoQuorum(string cause) => new("waiting for the cluster to have a quorum", cause, Recovery);
 }

@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;
@@ -113,9 +114,12 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
                 ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);
         }
 
-        if (answers.Find(answer => answer.ClusterId != member.ClusterId) is { } stranger)
+        History?[] histories = await _finder.AskHistoriesAsync(answers, member.Ending).ConfigureAwait(false);
+        if (answers.Where((answer, index) => answer.ClusterId != member.ClusterId
+            || History.Differ(histories[index], member.History)).FirstOrDefault() is { } stranger)
         {
-            return $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. Take that URL out of --join";
+            return $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. If a restore or recovery has missed "
+                + "some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join";
         }
 
         RemoteCluster?[] told =

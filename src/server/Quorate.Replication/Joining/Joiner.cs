@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -44,11 +45,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         Action<Member>? identified = null)
     {
         var finder = new ClusterFinder(network, transport);
+        var split = new SplitCheck(settings, _options, network, transport);
         MemberOptions start;
         if (settings.EmptyDirectory is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
-            start = _options with { Opened = (id, cluster) => PrepareRestartAsync(finder, id, cluster, cancellation) };
+            start = _options with
+            {
+                Opened = (id, cluster, history) => PrepareRestartAsync(finder, split, id, cluster, history, cancellation),
+            };
         }
         else
         {
@@ -62,7 +67,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
 
         Member member = await Member.StartAsync(start, transport, cancellation, identified).ConfigureAwait(false);
-        Settled = new Settling(settings, member, network, transport).RunAsync();
+        Settled = new Settling(settings, member, network, transport, split).RunAsync();
         member.Options.Supervisor.Run("join-checks", new JoinWatch(settings, member, network, transport).RunAsync, member.Ending);
         return member;
     }
@@ -172,7 +177,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         if (answers.Count > 0)
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
-            ClusterFinder.CheckOneCluster(answers);
+            await finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
             return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
         }
 
@@ -251,24 +256,18 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     }
 
     /// <summary>Runs when the data directory is open and no message has been sent. Returns the version to behave like.</summary>
-    private async Task<Version> PrepareRestartAsync(ClusterFinder finder, ulong id, ClusterView cluster,
-        CancellationToken cancellation)
+    private async Task<Version> PrepareRestartAsync(ClusterFinder finder, SplitCheck split, ulong id, ClusterView cluster,
+        History? history, CancellationToken cancellation)
     {
         var file = new VersionFile(_options);
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
-        if (cluster.Members.Count <= 1)
-        {
-            (List<MemberListing> answers, _) =
-                await finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), cancellation).ConfigureAwait(false);
-            CheckNoOtherCluster(answers, cluster.ClusterId);
+        List<MemberListing> answers = await split.CheckStartAsync(id, cluster, history, cancellation).ConfigureAwait(false);
 
-            // The data directory may be lost while the log in --wal-dir is left.
-            if ((stored ?? file.Read()) is null && answers is [var answer, ..]
-                && answer.Members.FirstOrDefault(member => member.Id == answer.MemberId) is { } voter
-                && await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
-            {
-                file.Write(told);
-            }
+        // The data directory may be lost while the log in --wal-dir is left.
+        if (cluster.Members.Count <= 1 && (stored ?? file.Read()) is null && answers is [{ Sender: { } voter }, ..]
+            && await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
+        {
+            file.Write(told);
         }
 
         ClusterMember? own = cluster.Members.GetValueOrDefault(id);
@@ -280,18 +279,6 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         Version? learned = own is { HasPublished: true } ? stored ?? file.Read() : file.Read() ?? stored;
         return settings.FollowsClusterVersion && learned is not null && learned < _options.CompatVersion ? learned
             : _options.CompatVersion;
-    }
-
-    /// <summary>
-    /// A start without --join leaves a cluster of one in the directory, which would serve beside the cluster that it is to join.
-    /// Members of larger clusters do not check: a stranger at an outdated URL of --join would keep all of them from restarting.
-    /// </summary>
-    private void CheckNoOtherCluster(List<MemberListing> answers, ulong clusterId)
-    {
-        if (answers.Find(answer => answer.ClusterId != clusterId) is { } other)
-        {
-            throw Settling.TwoClusters(_options, clusterId, other);
-        }
     }
 
     /// <summary>A directory at a new address may be a copy. Two processes with one id would vote twice.</summary>

@@ -14,9 +14,6 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
 
     private const string DefaultClientUrl = "http://localhost:2379";
 
-    public static bool IsOnLoopback(IEnumerable<string> urls) =>
-        urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.IsLoopback);
-
     /// <summary>Returns the first failure that is caused by a flag of this member; null if there is none.</summary>
     public static WaitException? FindWrongFlag<T>(IEnumerable<Outcome<T>> failures)
         where T : class =>
@@ -31,8 +28,8 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
     public WaitException? FindProblem(IEnumerable<JoinEndpoint> endpoints, IReadOnlyList<RemoteCluster> voters)
     {
         // If all members have loopback URLs, they are on one host or use tunnels.
-        if (IsOnLoopback(options.PeerUrls) && endpoints.Any(network.IsOnOtherHost)
-            && !(voters is [var voter, ..] && voter.Members.All(member => IsOnLoopback(member.PeerUrls))))
+        if (options.PeerUrls.AreOnLoopback() && endpoints.Any(network.IsOnOtherHost)
+            && !(voters is [var voter, ..] && voter.Members.All(member => member.PeerUrls.AreOnLoopback())))
         {
             return WaitException.ForOperator("the peer URL of this member is local to its host",
                 $"{Loopback}, and {options.Name} announces {string.Join(',', options.PeerUrls)}",

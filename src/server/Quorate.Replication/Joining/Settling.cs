@@ -1,12 +1,12 @@
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
 
 /// <summary>Makes the cluster's record of a running member match its flags: first its peer URLs, then its vote.</summary>
-internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport)
+internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
+    SplitCheck split)
 {
     private readonly MemberOptions _options = member.Options;
     private readonly MemberLog _log = new(member.Options.Log) { LocalId = member.Id.ToString("x") };
@@ -19,33 +19,29 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     public Task RunAsync() => _options.Supervisor.RunAsync("settling",
         () => new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
 
-    /// <summary>The error of a cluster of one whose --join leads to another cluster.</summary>
-    public static BootstrapException TwoClusters(MemberOptions options, ulong clusterId, MemberListing other) =>
-        new($"there are two clusters: {options.DataDirectory} belongs to cluster {clusterId:x}, and {other.Endpoint} of --join "
-            + (other.ClusterId == clusterId ? "to another one with the same id" : $"to cluster {other.ClusterId:x}"))
-        {
-            Advice = $"to keep cluster {clusterId:x}, take that URL out of --join. To give up its data and join the other, "
-                + Refusals.Rejoin(options),
-        };
-
     private void Report(WaitException? wait) => member.Findings.Report("settling", wait is null ? []
         : [new Concern(ConcernKind.JoinWaits, member.Id, $"{_options.Name} is {wait.Message}: {wait.Explanation}")]);
 
     private async Task<bool> StepAsync()
     {
+        bool isReady = member.IsReady;
+        if (isReady && await split.LookAgainAsync(member).ConfigureAwait(false) is { } refusal)
+        {
+            member.Fail("--join leads to another cluster", refusal);
+            return true;
+        }
+
         // The local record can be old until the member has published itself.
         ClusterMember? own = member.Cluster.Members.GetValueOrDefault(member.Id);
-        if (own is not null && member.Cluster.Members.Count == 1
-            && await FindOtherClusterAsync().ConfigureAwait(false) is { } other)
+        if (!isReady && own is not null && member.Cluster.Members.Count == 1)
         {
-            member.Fail("--join leads to another cluster", TwoClusters(_options, member.ClusterId, other));
-            return true;
+            throw CatchingUp();
         }
 
         bool hasMoved = own is not null && HasMoved(own);
         if (own is not null && !hasMoved)
         {
-            if (!member.IsReady)
+            if (!isReady)
             {
                 throw CatchingUp();
             }
@@ -82,23 +78,6 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         await ClusterFinder.ChangeAsync(network.PromoteAsync(listing.Endpoint, member.Id, member.Ending),
             "waiting for the cluster to promote this member").ConfigureAwait(false);
         return false;
-    }
-
-    /// <summary>
-    /// Clusters of one that start at the same time do not find each other before they serve, so they ask again then. Those that
-    /// etcd's default flags have made all have the same ids, and differ only in their client URLs.
-    /// </summary>
-    private async Task<MemberListing?> FindOtherClusterAsync()
-    {
-        if (!member.IsReady)
-        {
-            throw CatchingUp();
-        }
-
-        (List<MemberListing> answers, _) =
-            await _finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), member.Ending).ConfigureAwait(false);
-        return answers.Find(answer => answer.ClusterId != member.ClusterId || (answer.MemberId == member.Id
-            && !answer.Members.Any(each => each.ClientUrls.Intersect(_options.ClientUrls).Any())));
     }
 
     private bool HasMoved(ClusterMember record) => !record.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls);
@@ -169,8 +148,8 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     private async Task<string?> GetUrlErrorAsync(MemberListing listing, ClusterMember listed)
     {
         ClusterMember moved = listed with { PeerUrls = _options.PeerUrls };
-        if (Preflight.IsOnLoopback(moved.PeerUrls)
-            && !listing.Members.All(each => each.Id == member.Id || Preflight.IsOnLoopback(each.PeerUrls)))
+        if (moved.PeerUrls.AreOnLoopback()
+            && !listing.Members.All(each => each.Id == member.Id || each.PeerUrls.AreOnLoopback()))
         {
             return Preflight.Loopback;
         }

@@ -20,8 +20,9 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
 {
     /// <summary>What an operator can do about two members with different histories.</summary>
     public const string Advice = "one of the two has missed a restore or a recovery, or has lost its data and bootstrapped a new "
-        + "cluster. Nothing was deleted. Stop the member whose data you do not want, remove it (`etcdctl member remove`), add it "
-        + "again (`etcdctl member add`), and start it with an empty data directory";
+        + "cluster. Nothing was deleted. Decide whose data you want, and keep a copy of both data directories. If a majority "
+        + "has that data, replace the other members (`etcdctl member replace`). Otherwise stop all members, and repeat the "
+        + "restore on every host, or run `etcdutl recover` on the directory that you want";
 
     public static History Founded { get; } = new(HistoryOrigin.Founded, 0, 0);
 
@@ -29,6 +30,9 @@ internal sealed record History(HistoryOrigin Origin, ulong Source, ulong Run)
     public static History RestoredElsewhere { get; } = new(HistoryOrigin.Restored, 0, 0);
 
     public bool IsComplete => Run != 0;
+
+    /// <summary>Whether the cluster was made from the data of another one.</summary>
+    public bool IsRebuilt => Origin is HistoryOrigin.Restored or HistoryOrigin.Recovered;
 
     /// <summary>What a history has in common with all recoveries that descend from it.</summary>
     private ulong Root => Origin == HistoryOrigin.Recovered ? Source : Run;

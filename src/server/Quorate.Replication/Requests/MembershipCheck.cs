@@ -27,7 +27,7 @@ internal sealed class MembershipCheck(MemberContext local)
         EtcdException? Rule(Func<ulong, bool> isUp) =>
             _options.StrictReconfigCheck ? QuorumRules.CheckAdd(view, member.IsLearner, isUp) : null;
         return member.IsLearner ? Refused("add", member.Describe(), Rule(local.IsConnected))
-            : Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
+            : CheckOwnUrl(view, member) ?? Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
                 ?? await AskVotersAsync("add", member.Describe(), [local.Id], Rule, cancellation).ConfigureAwait(false);
     }
 
@@ -102,6 +102,14 @@ internal sealed class MembershipCheck(MemberContext local)
             ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
 
+    /// <summary>A second voter that cannot call the first leaves no quorum with which to correct the URL.</summary>
+    private EtcdException? CheckOwnUrl(ClusterView view, ClusterMember added) =>
+        _options.StrictReconfigCheck && view.Voters is [var own] && own.Id == local.Id && own.PeerUrls.AreOnLoopback()
+        && !_options.PeerUrls.AreOnLoopback() && !added.PeerUrls.AreOnLoopback()
+            ? new EtcdException(StatusCode.FailedPrecondition, $"etcdserver: the new member could not reach {own.Label}; first "
+                + $"run `etcdctl member update {own.HexId} --peer-urls={string.Join(',', _options.PeerUrls)}`")
+            : null;
+
     /// <summary>
     /// Checks a rule with the voters that respond now. One that is suspended or waits for free space still counts as connected.
     /// </summary>
@@ -135,7 +143,8 @@ internal sealed class MembershipCheck(MemberContext local)
             return null;
         }
 
-        refusal = refusal.With(QuorumRules.Explain(local.Cluster, answers ?? local.IsConnected, IsConnectedLongEnough));
+        refusal = refusal.With(local.Findings.All.FirstOrDefault(each => each.Kind == ConcernKind.OtherCluster)?.Text
+            ?? QuorumRules.Explain(local.Cluster, answers ?? local.IsConnected, IsConnectedLongEnough));
         LogRefusal(change, requested, refusal);
         return refusal;
     }

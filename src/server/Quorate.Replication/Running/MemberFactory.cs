@@ -57,7 +57,8 @@ internal static class MemberFactory
         {
             if (options.Opened is { } opened)
             {
-                options = options with { CompatVersion = await opened(start.Id, start.Cluster.View).ConfigureAwait(false) };
+                Version version = await opened(start.Id, start.Cluster.View, start.History.Current).ConfigureAwait(false);
+                options = options with { CompatVersion = version };
             }
 
             var local = new MemberContext(start.Id, options, start.Cluster, start.History, log)

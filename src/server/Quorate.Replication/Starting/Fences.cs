@@ -53,8 +53,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     public void StoreFailure(MemberContext local, ulong leader)
     {
         // A Go leader names no history. One that slept through a restore would fence all restored members.
-        bool isProven = local.History?.Origin is not (HistoryOrigin.Restored or HistoryOrigin.Recovered)
-            || local.Transport.HonoursProposalTerms(leader);
+        bool isProven = local.History is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch
         {

@@ -26,10 +26,21 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
 
         IReadOnlyList<ClusterMember> members = _initial.ToMembers(options.InitialClusterToken);
         ulong ownId = members.Single(member => member.Name == options.Name).Id;
-        RemoteCluster[] running = await AskOthersAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
-        if (running.Any(cluster => cluster.HasSeenStart(ownId)))
+        RemoteCluster?[] running = await AskEachAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
+        if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
         {
             throw Refusals.AlreadyStarted(ownId, options);
+        }
+
+        ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
+        foreach ((string url, RemoteCluster? other) in _otherUrls.Zip(running))
+        {
+            // With a new token, the hosts of a cluster that was restored long ago may move to a new one, one at a time.
+            if (other is { History.IsRebuilt: true } && (other.ClusterId == clusterId
+                || !other.Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any())))
+            {
+                throw Refusals.EmptyBesideData(options, url, other);
+            }
         }
 
         return members;
@@ -253,6 +264,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     private async Task<RemoteCluster[]> AskOthersAsync(TimeSpan timeout, CancellationToken cancellation) =>
-        [.. (await Task.WhenAll(_otherUrls.Select(url => transport.AskAsync([url], cancellation, timeout))).ConfigureAwait(false))
-            .OfType<RemoteCluster>()];
+        [.. (await AskEachAsync(timeout, cancellation).ConfigureAwait(false)).OfType<RemoteCluster>()];
+
+    private Task<RemoteCluster?[]> AskEachAsync(TimeSpan timeout, CancellationToken cancellation) =>
+        Task.WhenAll(_otherUrls.Select(url => transport.AskAsync([url], cancellation, timeout)));
 }

@@ -29,6 +29,19 @@ internal static class Refusals
                 + $"cluster that you want, {Replace(id, options)}",
         };
 
+    /// <summary>The member would bootstrap an empty cluster, although a peer has restored or recovered data.</summary>
+    public static BootstrapException EmptyBesideData(MemberOptions options, string url, RemoteCluster other) =>
+        new($"lineage mismatch: {options.DataDirectory} is empty, but the member at {url} has data of lineage {other.History}")
+        {
+            IsSecondCluster = true,
+            Advice = "an empty member would bootstrap a second cluster instead of copying that data. "
+                + (other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any())
+                    && other.ClusterId == MemberIds.OfCluster(other.Members.Select(member => member.Id))
+                    ? $"Move {options.DataDirectory} away, restore the same snapshot on this host, and start this member again"
+                    : $"Unless it was added already, run `{Add(options)}`. Start it with the settings that `member add` prints")
+                + $". If you do want an empty cluster, stop that member, and move {options.DataDirectory} away",
+        };
+
     /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
     /// <param name="url">The peer URL of the member of the older cluster.</param>
     public static string DescribeSecondFounding(ulong id, MemberOptions options, string url) =>

@@ -1,6 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -8,7 +9,8 @@ namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
-/// fault and what to do. With one, it learns the cluster's history, if the log has not brought that.
+/// fault and what to do. With one, it learns the cluster's history, if the log has not brought that. It stops an
+/// empty member that has bootstrapped beside a restored one.
 /// </summary>
 internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, Applier applier)
 {
@@ -22,7 +24,8 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
 
     public async Task RunAsync()
     {
-        if (local.IsRestart && !_options.UsesJoin && local.Cluster.Members.Count > 1 && DescribeMove() is { } move)
+        if (local.IsRestart && !_options.UsesJoin && DescribeMove() is { } move
+            && (local.Cluster.Members.Count > 1 || !_options.PeerUrls.AreOnLoopback()))
         {
             _log.Warn("this member advertises other peer URLs than its cluster has stored", _log.Local, ("error", move),
                 ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
@@ -37,8 +40,29 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
             bool hasAsked = hasLeader ? await LearnHistoryAsync().ConfigureAwait(false)
                 : !hadLeader && await ExplainAsync().ConfigureAwait(false);
             hadLeader = hasLeader;
+            await YieldToRestoreAsync().ConfigureAwait(false);
             await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, local.Ending)
                 .ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>A restored peer may have been silent at the first start. Giving up loses no key until one is written.</summary>
+    private async Task YieldToRestoreAsync()
+    {
+        bool IsUnused() => local.IsReady && history.Current is { Origin: HistoryOrigin.Founded }
+            && applier.ReplicatedState.Keyspace.Revision == 1;
+
+        if (!IsUnused())
+        {
+            return;
+        }
+
+        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Voters.Where(each => !each.HasPublished), local.Ending)
+            .ConfigureAwait(false);
+        if (Array.Find(answers, each => each.Cluster is { History.Origin: HistoryOrigin.Restored } other
+            && other.ClusterId == local.ClusterId) is { } restored && IsUnused())
+        {
+            local.Lifetime.Fail("identity", Refusals.EmptyBesideData(_options, restored.Member.PeerUrls[0], restored.Cluster!));
         }
     }
 
@@ -114,7 +138,8 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
         }
 
         string remedy = local.IsRestart
-            ? "start it with the data directory that belongs to these members, or remove this one and add the member again"
+            ? "start it with the data directory that belongs to these members. If you want their data and not this "
+                + "member's, move this directory away, and add the member again"
             : "to join them, register this member there by 'etcdctl member add', and start it with an empty data directory, with "
                 + "the --initial-cluster that this prints and --initial-cluster-state=existing";
         return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}; {remedy}";

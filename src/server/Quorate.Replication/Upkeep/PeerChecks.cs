@@ -36,8 +36,11 @@ internal sealed class PeerChecks(MemberContext local)
                     || !local.Cluster.Members.Keys.All(local.IsConnected)))
                 {
                     checkedView = local.Cluster;
-                    PeerAnswer[] answers = await local.AskOthersAsync(checkedView.Sorted.Where(each => each.HasPublished),
-                        local.Ending).ConfigureAwait(false);
+                    PeerAnswer[] all = await local.AskOthersAsync(
+                        checkedView.Sorted.Where(each => each.HasPublished || !each.IsLearner), local.Ending)
+                        .ConfigureAwait(false);
+                    PeerAnswer[] answers = [.. all.Where(each => each.Member.HasPublished)];
+                    ReportOtherClusters(all);
                     ReportSilent(answers);
                     ReportSettings(answers);
                     _links.Report(answers);
@@ -50,6 +53,17 @@ internal sealed class PeerChecks(MemberContext local)
             // The member is stopping.
         }
     }
+
+    /// <summary>Such a peer looks dead, but may have the only copy of the data that the operator wants.</summary>
+    private void ReportOtherClusters(PeerAnswer[] answers) => local.Findings.Report("lineages",
+        answers.Where(each => each is { IsOurs: false, Cluster: not null }).Select(each => new Concern(ConcernKind.OtherCluster,
+            each.Member.Id, $"The server at {string.Join(',', each.Member.PeerUrls)} has "
+                + (each.Cluster!.ClusterId == local.ClusterId
+                    ? $"lineage {each.Cluster.History}, and this cluster {local.History}"
+                    : $"the data of cluster {each.Cluster.ClusterId:x}")
+                + ". It may hold the only copy of that data. Decide which data you want before you change any member: see "
+                + "docs/operations/runbooks/lineage-mismatch.md")),
+        concern => local.Cluster.Members.ContainsKey(concern.MemberId) && !local.IsConnected(concern.MemberId));
 
     private void ReportSilent(PeerAnswer[] answers)
     {

@@ -137,7 +137,7 @@ internal static class ComponentOptions
         // A further listener without TLS exposes nothing if only this host can reach it.
         string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
             (flag.Value || caFile.Value.Length > 0 || security.Secret.IsUsed) && urls.Any(url => url.IsTls)
-            && urls.All(url => url.IsTls || url.IsUnix || Preflight.IsOnLoopback([url.Text]))
+            && urls.All(url => url.IsTls || url.IsUnix || LoopbackUrls.AreOnLoopback([url.Text]))
                 ? $"{flag.Name}=true"
                 : $"{flag.Name}=false";
     }

@@ -10,6 +10,28 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
 {
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
+    [Theory]
+    [InlineData("--name=default", false)]
+    [InlineData("--initial-cluster=default=http://localhost:2380", true)]
+    [InlineData("--initial-cluster-token=etcd-cluster", true)]
+    public async Task Two_restores_share_their_cluster_id_only_if_flags_describe_the_cluster(string flag, bool isShared)
+    {
+        DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
+        try
+        {
+            string snapshot = Path.Combine(folder.FullName, "s.db");
+            await member.Ctl.RunAsync("snapshot", "save", snapshot);
+            Command[] restores =
+                await Task.WhenAll(RestoreAsync(snapshot, $"{snapshot}.1", flag), RestoreAsync(snapshot, $"{snapshot}.2", flag));
+            string[] ids = [.. restores.Select(restore => restore.Error.Split("cluster-id")[1].Split(',')[0])];
+            Assert.Equal(isShared, ids[0] == ids[1]);
+        }
+        finally
+        {
+            folder.Delete(recursive: true);
+        }
+    }
+
     [Fact]
     public async Task Etcdutl_snapshot_restore_leaves_no_files_behind_when_it_rejects_its_input()
     {

@@ -107,11 +107,16 @@ public sealed partial class SameOfflineOutput
             || command.Output.Contains("\nUsage:", StringComparison.Ordinal)
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
+        error = line.Contains("--initial-cluster", StringComparison.Ordinal) ? error : Ids().Replace(error, "ID");
 
         // When a restore rejects a snapshot, Go's etcdutl leaves a partial data directory behind. Quorate's leaves nothing.
         return $"{command.ExitCode}\n{output}"
             + $"{(command.ExitCode != 0 && etcdutl != Programs.Etcdutl ? Restored().Replace(error, "") : error)}";
     }
+
+    /// <summary>Matches the ids of a restored cluster. Quorate's are random unless flags describe the cluster.</summary>
+    [GeneratedRegex("""(?<="(cluster|added-peer)-id": ?")[0-9a-f]+""")]
+    private static partial Regex Ids();
 
     /// <summary>Matches the details that only Quorate adds to an error.</summary>
     [GeneratedRegex(@"( \([^\n]*\))?; the (snapshot )?file may be [^\n]*")]

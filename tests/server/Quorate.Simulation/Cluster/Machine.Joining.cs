@@ -154,7 +154,7 @@ public sealed partial class Machine
 
     private void Forget()
     {
-        if (Core is not null)
+        if (Core is not null && !MayBeMisplaced)
         {
             _cluster.Invariants.LostDisk(Core);
         }

@@ -104,19 +104,7 @@ public sealed partial class Machine
     /// <param name="bump">What the restore adds to the revision.</param>
     public void StartFromSnapshot(ReadOnlySpan<byte> database, IReadOnlyList<Machine> all, long bump = 0)
     {
-        const string Snapshots = $"{Data}/member/snap";
-        Files.CreateDurableDirectory(Snapshots);
-        using (IFile file = Files.Open($"{Snapshots}/db", OpenMode.Create))
-        {
-            file.Write(0, database);
-            file.Sync();
-        }
-
-        ClusterMember[] members = [.. all.Select(machine =>
-            new ClusterMember(MemberIds.OfMember([machine.Url], Token), [machine.Url], machine.Name, [], false))];
-        _version = _cluster.Settings.LastVersion;
-        RestoredMember.Write(Files, Snapshots, $"{Data}/member/wal", members[Number].Id, members, bump, (_, _) => { });
-        _disk.Crash(CrashLoss.All);
+        Restore(database, all, bump);
         StartNewCluster(all);
     }
 
@@ -190,10 +178,12 @@ public sealed partial class Machine
         Files = _disk.Mount();
         _transport = new SimulatedTransport(_cluster, this);
         _member = null;
+        Refusal = null;
         _wakeAt = TimeSpan.MaxValue;
         _cluster.Trace.Mark(Number, $"start of incarnation {Incarnation}, {_version}");
         int incarnation = Incarnation;
         _cluster.Begin(() => StartAsync(incarnation));
+        ForcesNewCluster = false;
     }
 
     private async Task StartAsync(int incarnation)
@@ -231,6 +221,10 @@ public sealed partial class Machine
             Crash(CrashLoss.None);
             _cluster.Scheduler.After(TimeSpan.Zero, StartIfDown);
         }
+        catch (BootstrapException error) when (MayBeMisplaced)
+        {
+            Refuse(error);
+        }
         catch (BootstrapException error) when (IsWiped)
         {
             RefuseWiped(error.Message);
@@ -265,6 +259,7 @@ public sealed partial class Machine
         InitialCluster = _initialCluster,
         InitialClusterToken = Token,
         JoinsExisting = _joins,
+        ForceNewCluster = ForcesNewCluster,
         ElectionTimeout = _cluster.Settings.ElectionTimeout,
         PreVote = _cluster.Settings.PreVote ^ (_cluster.Settings.MixedPreVote && _random.Next(2) == 0),
         SnapshotCount = _cluster.Settings.SnapshotCount,
@@ -301,7 +296,7 @@ public sealed partial class Machine
         int incarnation = Incarnation;
         member.Keyspace.Changed += (revision, changes) =>
         {
-            if (incarnation == Incarnation)
+            if (incarnation == Incarnation && !MayBeMisplaced)
             {
                 _cluster.Truth.Applied(Number, revision, changes);
             }
@@ -352,6 +347,12 @@ public sealed partial class Machine
     private void Check()
     {
         Member member = _member!;
+        if (MayBeMisplaced && (member.Failure is BootstrapException || member.WasRemoved))
+        {
+            Refuse(member.Failure ?? new BootstrapException("it was removed"));
+            return;
+        }
+
         bool isOutdated = member.Failure?.Message == Refusals.OutdatedData;
         if (member.Failure is { } failure && !isOutdated)
         {
@@ -415,7 +416,7 @@ public sealed partial class Machine
             return;
         }
 
-        if (IsWiped)
+        if (IsWiped || MayBeMisplaced)
         {
             return;
         }

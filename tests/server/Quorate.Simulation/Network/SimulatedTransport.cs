@@ -86,11 +86,11 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     {
         foreach (Message message in messages)
         {
-            if (!machine.IsWiped)
+            if (machine is { IsWiped: false, MayBeMisplaced: false })
             {
                 cluster.Invariants.Sent(message);
             }
-            else if (!machine.IsUnawareOfRollback)
+            else if (machine is { IsWiped: true, IsUnawareOfRollback: false })
             {
                 Invariants.SentWithoutData(message);
             }
@@ -358,6 +358,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
             {
                 History = History,
+                Report = own.IsReady ? null : new() { IsStarting = true },
                 StandingOfAsker = standing,
                 RunsGo = machine.Number % 2 == 0,
             };

@@ -49,6 +49,7 @@ public sealed partial class SimulatedRun
         }
         else
         {
+            wrong?.MayBeMisplaced = true;
             wrong?.StartNewCluster(restored.Machines);
         }
 

@@ -1,0 +1,149 @@
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Keeps a member with data from bringing its cluster up while another one runs at the URLs of --join, as after a restore that
+/// some hosts have missed. It never refuses a member whose own cluster is already running.
+/// </summary>
+internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
+{
+    /// <summary>Members that start together wait this long for each other. The second look finds a slower cluster.</summary>
+    private static readonly TimeSpan s_briefTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly ClusterFinder _finder = new(network, transport);
+    private bool _needsSecondLook;
+
+    private IEnumerable<string> Urls => settings.Urls.Except(options.ClientUrls);
+
+    /// <summary>Throws if the member must not start. Returns the responses at the URLs of --join, if it had to ask.</summary>
+    public async Task<List<MemberListing>> CheckStartAsync(ulong id, ClusterView view, History? history,
+        CancellationToken cancellation)
+    {
+        var own = new Identity(id, view, history);
+        if (!own.IsAlone && await IsRunningAsync(own, s_briefTimeout, cancellation).ConfigureAwait(false))
+        {
+            return [];
+        }
+
+        _needsSecondLook = true;
+        (List<MemberListing> answers, _) =
+            await _finder.AskAllAsync(Urls, cancellation, own.IsAlone ? null : s_briefTimeout).ConfigureAwait(false);
+        if (await FindRefusalAsync(own, answers, cancellation).ConfigureAwait(false) is { } refusal)
+        {
+            _needsSecondLook = false;
+            return await IsRunningAsync(own, timeout: null, cancellation).ConfigureAwait(false) ? answers : throw refusal;
+        }
+
+        return answers;
+    }
+
+    /// <summary>
+    /// Clusters that start at the same time do not find each other before they serve, so they look again then. Returns why a
+    /// member that has become ready must stop; null if it may run.
+    /// </summary>
+    public async Task<BootstrapException?> LookAgainAsync(Member member)
+    {
+        var own = new Identity(member.Id, member.Cluster, member.History);
+        if (!_needsSecondLook && !own.IsAlone)
+        {
+            return null;
+        }
+
+        _needsSecondLook = false;
+        (List<MemberListing> answers, _) = await _finder.AskAllAsync(Urls, member.Ending).ConfigureAwait(false);
+
+        // The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
+        return own.IsAlone && answers.Find(answer => answer.MemberId == member.Id
+            && !answer.Members.Any(each => each.ClientUrls.Intersect(options.ClientUrls).Any())) is { } twin
+            ? TwoClusters(own, twin, history: null)
+            : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false);
+    }
+
+    private static string Describe(ulong clusterId, History? history) =>
+        history is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {history})";
+
+    /// <summary>Whether another voter has finished its start. It may need this member for its quorum.</summary>
+    private async Task<bool> IsRunningAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
+    {
+        List<Task<RemoteCluster?>> asked = [.. own.View.Voters.Where(voter => voter.Id != own.Id)
+            .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, timeout))];
+        while (asked.Count > 0)
+        {
+            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Report: not { IsStarting: true } } answer
+                && answer.IsOf(own.View.ClusterId, own.History))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private async Task<BootstrapException?> FindRefusalAsync(Identity own, List<MemberListing> answers,
+        CancellationToken cancellation)
+    {
+        History?[] histories = await _finder.AskHistoriesAsync(answers, cancellation).ConfigureAwait(false);
+        foreach ((MemberListing other, History? history) in answers.Zip(histories))
+        {
+            if (own.DiffersFrom(other.ClusterId, history) && Competes(own, other, history)
+                && !await GivesWayAsync(own, other, history, cancellation).ConfigureAwait(false))
+            {
+                return TwoClusters(own, other, history);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// A cluster of one may be left over from a start without --join, so it yields to any other. A larger one must still start
+    /// if an outdated URL of --join leads to an unrelated cluster.
+    /// </summary>
+    private bool Competes(Identity own, MemberListing other, History? history) => own.IsAlone || history is { IsRebuilt: true }
+        || other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
+
+    /// <summary>Members that a recovery has left without a quorum stop as soon as they call the recovered one.</summary>
+    private async Task<bool> GivesWayAsync(Identity own, MemberListing other, History? history, CancellationToken cancellation)
+    {
+        if (own.History?.Replaces(history) != true || other.Members.All(member => member.Id != own.Id))
+        {
+            return false;
+        }
+
+        try
+        {
+            await _finder.ListAsync([other], cancellation).ConfigureAwait(false);
+            return false;
+        }
+        catch (WaitException)
+        {
+            return true;
+        }
+    }
+
+    private BootstrapException TwoClusters(Identity own, MemberListing other, History? history) =>
+        new($"there are two clusters: {options.DataDirectory} belongs to {Describe(own.View.ClusterId, own.History)}, and "
+            + $"{other.Endpoint} of --join to {Describe(other.ClusterId, history)}")
+        {
+            Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
+                + "cluster, move their data directories away, and start all members again. To keep the other cluster's data, "
+                + $"{Refusals.Rejoin(options)}. Delete no directory until you have checked your keys. Only if the clusters are "
+                + "meant to be separate, and share no clients, correct --join",
+        };
+
+    private sealed record Identity(ulong Id, ClusterView View, History? History)
+    {
+        public bool IsAlone => View.Members.Count <= 1;
+
+        /// <summary>Two restores of one snapshot have matching histories until both have run.</summary>
+        private bool IsFreshRestore =>
+            IsAlone && View.Members.ContainsKey(Id) && History is { Origin: HistoryOrigin.Restored, IsComplete: false };
+
+        public bool DiffersFrom(ulong clusterId, History? other) =>
+            clusterId != View.ClusterId || History.Differ(History, other) || (IsFreshRestore && other is { IsComplete: true });
+    }
+}

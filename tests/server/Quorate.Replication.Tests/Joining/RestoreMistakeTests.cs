@@ -1,0 +1,167 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Replication.Joining;
+using Quorate.Replication.Tests.Members;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Quorate.Simulation.Disks;
+using Quorate.Storage.Files;
+
+namespace Quorate.Replication.Tests.Joining;
+
+/// <summary>Restores that miss some hosts, and the ordinary starts that resemble them.</summary>
+public sealed class RestoreMistakeTests
+{
+    private const string Placeholder = "http://localhost:2380";
+
+    private readonly VirtualCluster _cluster = new("a", "b", "c");
+    private readonly JoiningCluster _joining;
+
+    public RestoreMistakeTests() => _joining = new JoiningCluster(_cluster);
+
+    [Fact]
+    public void A_second_restore_with_the_same_ids_does_not_start_beside_the_first()
+    {
+        RestoreAlone(_cluster[0]);
+        _cluster.Machines.ForEach(machine => _joining.Join(machine));
+        _cluster[0].Stop();
+        RestoreAlone(_cluster[0]);
+
+        AssertRefused(_cluster[0]);
+    }
+
+    [Fact]
+    public void Members_that_missed_a_restore_do_not_start_beside_it()
+    {
+        Bootstrap(_cluster.Machines);
+        _cluster.Machines.ForEach(machine => machine.Stop());
+        RestoreAlone(_cluster[0]);
+        _joining.Join(_cluster[0]);
+
+        _cluster.Machines[1..].ForEach(AssertRefused);
+    }
+
+    [Fact]
+    public void A_restore_for_a_test_does_not_keep_a_running_cluster_from_regaining_its_quorum()
+    {
+        Bootstrap(_cluster.Machines);
+        _cluster.Machines[..2].ForEach(machine => machine.Stop());
+        RestoreAlone(_cluster[0]);
+        _joining.Join(_cluster[0], new JoinSettings([_cluster[0].ClientUrl]));
+
+        _joining.Join(_cluster[1]);
+
+        _cluster.Put(_cluster[1], "k", "v");
+        Assert.Equal("v", _cluster.Get(_cluster[2], "k"));
+    }
+
+    [Fact]
+    public void An_unrelated_cluster_at_a_join_URL_does_not_keep_a_stopped_cluster_down()
+    {
+        Bootstrap(_cluster.Machines);
+        _cluster[0].Wipe();
+        _cluster.Machines[1..].ForEach(machine => machine.Stop());
+        _cluster.InitialCluster = [_cluster.InitialCluster[0]];
+        _cluster[0].Adjust = options => options with { InitialClusterToken = "unrelated" };
+        Bootstrap([_cluster[0]]);
+
+        Task<Member> start = _joining.Start(_cluster[1]);
+        _joining.Join(_cluster[2]);
+        _joining.Finish(_cluster[1], start);
+
+        _cluster.Put(_cluster[1], "k", "v");
+        Assert.Equal("v", _cluster.Get(_cluster[2], "k"));
+    }
+
+    [Theory]
+    [InlineData(false, "restore the same snapshot on this host")]
+    [InlineData(true, "etcdctl member add b")]
+    public void An_empty_member_does_not_bootstrap_beside_a_restored_one(bool isAlone, string advice)
+    {
+        Restore(_cluster[0], isAlone ? [("a", [Placeholder])] : _cluster.InitialCluster);
+        _cluster[0].Start();
+
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => _cluster[1].Start());
+
+        Assert.Contains($"{_cluster[0].PeerUrl} has data of lineage restored-", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, refusal.Advice, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Empty_members_yield_to_a_restored_one_that_starts_late_unless_they_were_written_to(bool isWritten)
+    {
+        Bootstrap(_cluster.Machines[1..]);
+        if (isWritten)
+        {
+            _cluster.Put(_cluster[1], "k", "v");
+        }
+
+        Restore(_cluster[0], _cluster.InitialCluster);
+        _cluster[0].Start();
+        ulong id = _cluster[0].Running.Id;
+        _cluster.Loses = message => message.From == id || message.To == id;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+
+        Assert.All(_cluster.Machines[1..], machine =>
+            Assert.Equal(isWritten ? null : "lineage mismatch", machine.Running.Failure?.Message.Split(':')[0]));
+    }
+
+    [Fact]
+    public void A_cluster_with_a_new_token_may_take_over_the_hosts_of_a_restored_one()
+    {
+        _cluster.Machines.ForEach(machine => Restore(machine, _cluster.InitialCluster));
+        Bootstrap(_cluster.Machines);
+        _cluster.Machines[1..].ForEach(machine => machine.Wipe());
+        _cluster.Machines.ForEach(machine => machine.Adjust = options => options with { InitialClusterToken = "new" });
+
+        Bootstrap(_cluster.Machines[1..]);
+
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        IReadOnlyList<Concern> concerns = ((IMember)_cluster[1].Running).Verdict.Concerns;
+        Assert.Equal([(ConcernKind.NeverStarted, null), (ConcernKind.OtherCluster, null)],
+            concerns.Select(each => (each.Kind, each.Command)));
+    }
+
+    [Fact]
+    public void A_single_member_that_is_stored_at_localhost_warns_and_takes_a_voter_only_after_an_update()
+    {
+        RestoreAlone(_cluster[0]);
+        Bootstrap([_cluster[0]]);
+        Member member = _cluster[0].Running;
+        string update = $"etcdctl member update {member.Id:x} --peer-urls={_cluster[0].PeerUrl}";
+
+        Assert.Contains(_cluster[0].Lines, line => line.Contains(update, StringComparison.Ordinal));
+        Assert.Contains(update, Assert.Throws<EtcdException>(Add).Message, StringComparison.Ordinal);
+        _cluster.Wait(member.UpdateMemberAsync(member.Id, [_cluster[0].PeerUrl], CancellationToken.None));
+        Add();
+        Assert.Equal(2, member.Cluster.Voters.Length);
+
+        void Add() => _cluster.Wait(member.AddMemberAsync([_cluster[1].PeerUrl], isLearner: false, CancellationToken.None));
+    }
+
+    private static void RestoreAlone(VirtualMember machine) => Restore(machine, [(machine.Name, [Placeholder])]);
+
+    private static void Restore(VirtualMember machine, IReadOnlyList<(string, IReadOnlyList<string>)> initialCluster)
+    {
+        const string Snapshots = "/data/member/snap";
+        IFileSystem files = (machine.Disk = new SimulatedDisk(1)).Mount();
+        files.CreateDurableDirectory(Snapshots);
+        Backend.Open(files, $"{Snapshots}/db").Dispose();
+        IReadOnlyList<ClusterMember> members = new InitialCluster(initialCluster).ToMembers("virtual");
+        ulong id = members.Single(member => member.Name == machine.Name).Id;
+        RestoredMember.Write(files, Snapshots, "/data/member/wal", id, members, bump: 0, (_, _) => { });
+    }
+
+    private void Bootstrap(List<VirtualMember> machines)
+    {
+        machines.ForEach(machine => machine.Start());
+        _cluster.Until(() => machines.TrueForAll(machine => machine.Running is { IsReady: true, Cluster.Version: not null }));
+    }
+
+    private void AssertRefused(VirtualMember machine)
+    {
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(machine)));
+        Assert.StartsWith("there are two clusters", refusal.Message, StringComparison.Ordinal);
+    }
+}
