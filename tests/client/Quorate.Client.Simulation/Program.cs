@@ -10,6 +10,7 @@ const string Usage = """
       --minutes M [--first-seed S]   Run seeds for M minutes.
       --seed S                       Run one seed, and print one line per event.
       --joining                      Simulate members that join, lose disks and are replaced, instead of client programs.
+                                     In every fourth seed, a careless operator restores and recovers the cluster.
       --twice                        Run each seed twice, and check that both runs are identical.
       --until-found                  Stop at the first seed that fails.
     """;
@@ -83,7 +84,12 @@ async Task<(Finding? Finding, ulong Hash)> RunAsync(int seed)
 {
     Finding? found = null;
     TextWriter? lines = isTraced ? Console.Out : null;
-    IRun run = isJoining ? new JoiningRun(seed, lines) : new ClientRun(seed, lines);
+    IRun run = isJoining switch
+    {
+        true when seed % 4 == 0 => new CarelessRun(seed, lines),
+        true => new JoiningRun(seed, lines),
+        false => new ClientRun(seed, lines),
+    };
     using (run)
     {
         try
