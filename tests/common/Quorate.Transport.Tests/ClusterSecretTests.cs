@@ -18,7 +18,7 @@ public sealed class ClusterSecretTests : IDisposable
     public void Dispose() => File.Delete(_path);
 
     [Fact]
-    public void Neighbouring_stages_of_a_rotation_trust_each_other_and_a_retired_CA_is_refused()
+    public void All_stages_of_a_rotation_accept_each_others_servers_except_those_of_a_retired_CA()
     {
         ClusterSecret rotated = _first.Rotate(s_now, s_decade);
         ClusterSecret[] stages = [.. new[] { _first, rotated, rotated.Retire() }.Select(each => Open(each).Read())];
@@ -27,14 +27,23 @@ public sealed class ClusterSecretTests : IDisposable
         {
             foreach ((int to, ClusterSecret verifier) in stages.Index())
             {
-                Assert.Equal(Math.Abs(from - to) <= 1, Accepts(verifier.Peers, sender.Peers));
-                Assert.Equal(Math.Abs(from - to) <= 1, Accepts(verifier.Clients, sender.Clients));
+                Assert.Equal((from, to) != (0, 2), Accepts(verifier.Peers, sender.Peers));
+                Assert.Equal((from, to) != (0, 2), Accepts(verifier.Clients, sender.Clients));
                 Assert.False(Accepts(verifier.Peers, sender.Clients) || Accepts(verifier.Clients, sender.Peers));
             }
         }
 
         static bool Accepts(CertificateAuthority verifier, CertificateAuthority sender) => verifier.Anchors.GetError(
             [.. sender.Issue(s_member, s_now, s_decade).Chain], CertificateTrust.ServerUsage, s_now.UtcDateTime) is null;
+    }
+
+    [Fact]
+    public void A_user_gets_the_cross_certificate_only_during_a_rotation()
+    {
+        ClusterSecret rotated = _first.Rotate(s_now, s_decade);
+
+        Assert.Equal([1, 2, 1], new[] { _first, rotated, rotated.Retire() }
+            .Select(each => each.Clients.Issue(new Identity("u", "u"), s_now, s_decade).Chain.Count));
     }
 
     [Fact]

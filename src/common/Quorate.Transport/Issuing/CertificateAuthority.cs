@@ -49,14 +49,19 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
     public IEnumerable<(string Name, string Value)> ToSections(string name) =>
         [($"previous-{name}", Credential.ToPem(previous)), (name, Credential.ToPem(own.Chain)), ($"{name}-key", own.Key)];
 
-    public CertificateAuthority WithoutPrevious() => new(new Credential([Certificate], own.Key), []);
+    /// <summary>
+    /// Ends the trust in the previous CAs. Servers still send the cross certificate, which admits nobody: Go programs reload
+    /// their own certificate but not their CAs, and no member can see that they need it.
+    /// </summary>
+    public CertificateAuthority WithoutPrevious() => new(own, []);
 
     /// <summary>Creates a key, and a certificate for it.</summary>
     public Credential Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)
     {
         using ECDsa key = CreateKey();
         X509Certificate2 issued = Sign(CreateRequest(identity.ToSubject(), key, identity.ToExtensions()), now, lifetime);
-        return new Credential([issued, .. own.Chain.Skip(1)], key.ExportPkcs8PrivateKeyPem() + "\n");
+        bool sendsCross = previous.Count > 0 || identity.Hosts.Count > 0;
+        return new Credential(sendsCross ? [issued, .. own.Chain.Skip(1)] : [issued], key.ExportPkcs8PrivateKeyPem() + "\n");
     }
 
     private static ECDsa CreateKey() => ECDsa.Create(ECCurve.NamedCurves.nistP256);

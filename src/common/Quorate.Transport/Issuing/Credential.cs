@@ -2,7 +2,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Transport.Issuing;
 
-/// <summary>A certificate, the cross certificate that goes with it during a rotation, and its private key.</summary>
+/// <summary>A certificate, any cross certificate that goes with it, and its private key.</summary>
 /// <remarks>It is not a record, whose text would show the key.</remarks>
 internal sealed class Credential(X509Certificate2Collection chain, string key)
 {
