@@ -61,6 +61,8 @@ backup:
     size: 50Gi
     className: ""
   keep: 7d
+  # A Secret whose entry backup.profile is from "etcdctl cluster issue". Without it, the backup mounts the members' Secret.
+  profileSecret: ""
   # A Secret with environment variables, such as AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL.
   environmentSecret: ""
   # A Secret whose entry "key" encrypts the backup. It is mounted as /run/backup/key.

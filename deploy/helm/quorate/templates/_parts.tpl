@@ -56,6 +56,9 @@ securityContext:
   value: /run/tls/tls.crt
 - name: ETCDCTL_KEY
   value: /run/tls/tls.key
+{{- else if .profileSecret }}
+- name: ETCDCTL_PROFILE
+  value: /run/tls/backup.profile
 {{- else if .Values.tls.enabled }}
 - name: ETCDCTL_CLUSTER_SECRET
   value: /run/tls/cluster.secret
@@ -65,7 +68,7 @@ securityContext:
 {{- define "quorate.tlsVolume" -}}
 - name: tls
   secret:
-    secretName: {{ .Values.tls.secretName | default .Values.tls.clusterSecret | default (print .Release.Name "-secret") }}
+    secretName: {{ coalesce .profileSecret .Values.tls.secretName .Values.tls.clusterSecret (print .Release.Name "-secret") }}
     defaultMode: 0440
 {{- end }}
 

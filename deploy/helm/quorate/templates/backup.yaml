@@ -1,4 +1,8 @@
 {{- if .Values.backup.enabled -}}
+{{- if and .Values.backup.profileSecret (or .Values.tls.secretName (not .Values.tls.enabled)) }}
+  {{- fail "backup.profileSecret needs a cluster secret: tls.enabled, and no tls.secretName" }}
+{{- end }}
+{{- $context := dict "Values" .Values "Release" .Release "profileSecret" .Values.backup.profileSecret -}}
 # A continuous backup. As a StatefulSet it never runs twice, and its volume outlasts it.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -37,8 +41,8 @@ spec:
           ports:
             - name: metrics
               containerPort: 9379
-          {{- include "quorate.toolContainer" . | nindent 10 }}
-      {{- include "quorate.toolPod" . | nindent 6 }}
+          {{- include "quorate.toolContainer" $context | nindent 10 }}
+      {{- include "quorate.toolPod" $context | nindent 6 }}
   {{- if not .Values.backup.s3 }}
   volumeClaimTemplates:
     - metadata:

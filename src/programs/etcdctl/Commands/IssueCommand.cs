@@ -11,13 +11,13 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
     public static readonly TimeSpan DefaultLifetime = TimeSpan.FromDays(365);
 
     public static readonly CtlCommand Command = new("cluster issue", "<name> [options]",
-        "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client or a member that runs Go etcd",
+        "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client, a gRPC proxy or a Go member",
         "etcdctl --cluster-secret=cluster.secret --endpoints=10.0.0.1,10.0.0.2,10.0.0.3 cluster issue alice", flags => flags
             .Add("for", FlagSet.Kind.Text, "user", "Who gets the credentials. user: the certificate authenticates the user "
-                + "<name>. json: a client of the JSON gateway, which also needs a password. member: Go etcd")
+                + "<name>. json: a client of the JSON gateway, which also needs a password. proxy: a gRPC proxy. member: Go etcd")
             .Add("pem", FlagSet.Kind.Boolean, "false",
-                "Write PEM files into a directory instead of a profile. This is implied by --for=json and --for=member")
-            .Add("hosts", FlagSet.Kind.List, "", "With --for=member, its comma-separated host names and IP addresses")
+                "Write PEM files into a directory instead of a profile. Only --for=user can have a profile")
+            .Add("hosts", FlagSet.Kind.List, "", "For a proxy or a member, its comma-separated host names and IP addresses")
             .Add("lifetime", FlagSet.Kind.Duration, $"{DefaultLifetime.TotalHours}h", "Lifetime of the certificates")
             .Add("out", FlagSet.Kind.Text, "",
                 "Where to write; by default <name>.profile, or the directory <name>. A profile can go to standard output with -")
@@ -47,9 +47,9 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private async Task IssueAsync()
     {
-        if ((Kind == "member") != (_flags.List("hosts").Count > 0))
+        if ((Kind is "member" or "proxy") != (_flags.List("hosts").Count > 0))
         {
-            throw CommandException.BadArguments("--for=member needs --hosts, and --hosts needs --for=member");
+            throw CommandException.BadArguments("--for=member and --for=proxy need --hosts, and the others take none");
         }
 
         if (Kind != "user" || _flags.Boolean("pem"))
@@ -84,7 +84,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private (string Name, string Text)[] CreatePemFiles()
     {
-        string[] hosts = [.. _flags.List("hosts").Select(host => host.Trim()), "localhost", "127.0.0.1", "::1"];
+        string[] hosts = [.. _flags.List("hosts").Select(host => host.Trim())];
         if (Array.Find(hosts, host => !Identity.IsHost(host)) is { } wrong)
         {
             throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
@@ -92,16 +92,18 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
         // The JSON gateway refuses a common name, and a member's certificate must not authenticate a user.
         var nameless = new Identity(name, User: null);
+        Identity member = nameless with { Hosts = [.. hosts, "localhost", "127.0.0.1", "::1"] };
         return Kind switch
         {
             "user" => FilesOf(secret.Clients, "ca", "client", new Identity(name, name)),
             "json" => FilesOf(secret.Clients, "ca", "client", nameless),
+            "proxy" => FilesOf(secret.Clients, "ca", "proxy", nameless with { Hosts = hosts }),
             "member" =>
             [
-                .. FilesOf(secret.Clients, "ca", "server", nameless with { Hosts = hosts }),
-                .. FilesOf(secret.Peers, "peer-ca", "peer", nameless with { Hosts = hosts }),
+                .. FilesOf(secret.Clients, "ca", "server", member),
+                .. FilesOf(secret.Peers, "peer-ca", "peer", member),
             ],
-            _ => throw CommandException.BadArguments("--for must be user, json or member"),
+            _ => throw CommandException.BadArguments("--for must be user, json, proxy or member"),
         };
     }
 
@@ -165,6 +167,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
             ("member", _) or ("user", "root") => "It gives full access. To revoke it, rotate the secret.",
             ("user", _) => $"It works while the user {GoText.Quote(name)} exists (`etcdctl user add --no-password`). "
                 + "To revoke it, delete that user.",
+            ("proxy", _) => "It authenticates no user, so the clients of the proxy log in with passwords.",
             _ => "The client also needs a user with a password. To revoke its access, delete that user.",
         };
         context.Printer.Print(null,

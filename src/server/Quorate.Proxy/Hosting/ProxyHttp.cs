@@ -92,7 +92,8 @@ internal sealed class ProxyHttp : IDisposable
     }
 
     /// <summary>
-    /// Reports whether a linearizable read works. If the read is refused for lack of permission, the cluster is healthy as well.
+    /// Reports whether a linearizable read works. A refusal for lack of a user or a permission counts too, because members
+    /// check those after the quorum has confirmed the read.
     /// </summary>
     private static async Task WriteHealthAsync(HttpContext context, EtcdClient client)
     {
@@ -104,7 +105,7 @@ internal sealed class ProxyHttp : IDisposable
         {
             await client.GetAsync(Key, patience.Token).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (error.Code != StatusCode.PermissionDenied)
+        catch (EtcdException error) when (error.Code != StatusCode.PermissionDenied && error.Kind != EtcdErrorKind.UserNameEmpty)
         {
             reason = $"GET ERROR:{error.Message}";
         }

@@ -125,7 +125,13 @@ public sealed class KubernetesManifestTests : IDisposable
         // A mistake is made after the backup has stopped. The restore reverts it on all members.
         Directory.CreateDirectory($"{_folder}/key");
         await File.WriteAllTextAsync($"{_folder}/key/key", string.Concat(Enumerable.Repeat("0123456789abcdef", 4)));
-        const string Values = "backup.enabled=true,backup.encryptionSecret=key", Key = "--encryption-key-file=/run/backup/key";
+        await ExecAsync(DeployFolder.Etcdctl("kubectl", "user add backup"));
+        await ExecAsync(DeployFolder.Etcdctl("kubectl", "user grant-role backup"));
+        Directory.CreateDirectory($"{_folder}/profile");
+        await File.WriteAllTextAsync($"{_folder}/profile/backup.profile",
+            await ExecAsync("etcdctl", "cluster", "issue", "backup", "--out=-"));
+        const string Values = "backup.enabled=true,backup.encryptionSecret=key,backup.profileSecret=profile";
+        const string Key = "--encryption-key-file=/run/backup/key";
         ContainerSpec backup = (await PodManifest.RenderAsync(_folder, "backup", Values)).Pod(0);
         ContainerSpec rescue = (await PodManifest.RenderAsync(_folder, "rescue", $"{Values},rescue.enabled=true")).Pod();
         await pods.StartAsync(backup);
