@@ -1,4 +1,7 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Etcdctl.Commands;
 
 namespace Quorate.Tools.Tests;
 
@@ -24,6 +27,29 @@ public sealed class SecretCommandTests : IDisposable
         Assert.True(Read("go/peer.crt").MatchesHostname("10.0.0.4") && Read("go/server.crt").MatchesHostname("go.example"));
         Assert.All(Directory.GetFiles(_directory, "*", SearchOption.AllDirectories), path => Assert.True(
             OperatingSystem.IsWindows() || File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)));
+    }
+
+    [Theory]
+    [InlineData("all,a,https://b:2379", "a,b")]
+    [InlineData("all", "all")]
+    [InlineData("a,balancer,unknown,10.0.0.2", "10.0.0.2,a")]
+    public async Task A_profile_gets_the_given_names_that_lead_to_members(string given, string expected)
+    {
+        IPAddress a = IPAddress.Parse("10.0.0.1"), b = IPAddress.Parse("10.0.0.2");
+        var names = new NamedEndpoints
+        {
+            Resolve = name => Task.FromResult<IPAddress[]>(name switch
+            {
+                "a" => [a],
+                "b" => [b],
+                "all" => [a, b],
+                "balancer" => [IPAddress.Parse("10.0.0.9")],
+                _ => throw new SocketException((int)SocketError.HostNotFound),
+            }),
+        };
+
+        Assert.Equal(expected.Split(',').Select(host => $"https://{host}:2379"),
+            await names.ApplyAsync([$"https://{a}:2379", $"https://{b}:2379"], given.Split(',')));
     }
 
     [Theory]

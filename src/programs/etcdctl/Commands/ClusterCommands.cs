@@ -35,6 +35,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     private static readonly TimeSpan s_listTimeout = TimeSpan.FromSeconds(2);
 
     private readonly WaitingEndpoints _endpoints = new(context);
+    private readonly HashSet<string> _joinUrls = [];
     private EtcdClient? _client;
     private bool _hasSeenCluster;
 
@@ -90,6 +91,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     private async Task<string?> StepAsync()
     {
         WaitingEndpoints.Answer[] answers = await _endpoints.AskAllAsync().ConfigureAwait(false);
+        _joinUrls.UnionWith(answers.SelectMany(answer => answer.Member?.JoinUrls ?? []));
         string[] obstacles = [.. answers.Select(answer => answer.Obstacle).OfType<string>()];
         if (obstacles.Length == 0)
         {
@@ -145,14 +147,18 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             json => json.Object(() => json.Header("header", listed.Header, context.IsHex)));
         if (context.Secret is { } secret && context.Flags.Text("profile-out") is { Length: > 0 } path)
         {
-            await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, listed)).ConfigureAwait(false);
+            IEnumerable<string> announced = listed.Members.Where(member => !member.IsLearner)
+                .SelectMany(member => member.ClientURLs).Where(Transport.ClientEndpoint.IsHttps);
+            string[] urls = await new NamedEndpoints().ApplyAsync(announced, [.. context.Endpoints, .. _joinUrls])
+                .ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, urls)).ConfigureAwait(false);
         }
 
         return null;
     }
 
     /// <summary>Returns what to tell the operator. A read-only working directory does not make the command fail.</summary>
-    private string WriteProfile(CertificateAuthority issuer, string path, MemberListResponse listed)
+    private string WriteProfile(CertificateAuthority issuer, string path, string[] urls)
     {
         const string Advice = "`etcdctl cluster issue root` writes a new profile.";
         if (Path.Exists(path))
@@ -162,8 +168,6 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 
         DateTimeOffset now = DateTimeOffset.UtcNow;
         Credential root = issuer.Issue(new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
-        string[] urls = [.. listed.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)
-            .Where(Transport.ClientEndpoint.IsHttps).Distinct().Order(StringComparer.Ordinal)];
         try
         {
             PrivateFile.Create(path, Profile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));

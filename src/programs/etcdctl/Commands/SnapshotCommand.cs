@@ -27,7 +27,7 @@ internal static class SnapshotCommand
 
         _ = context.Printer;
         IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
-        if (endpoints.Count > 1)
+        if (endpoints.Count > 1 && (context.Flags.IsSet("endpoints") || !context.Flags.IsSet("profile")))
         {
             throw new CommandException(ExitCodes.Interrupted,
                 $"snapshot must be requested to one selected node, not multiple [{string.Join(' ', endpoints)}]");
@@ -36,6 +36,7 @@ internal static class SnapshotCommand
         string path = context.Arguments[0], part = path + ".part";
         try
         {
+            endpoints = endpoints.Count > 1 ? [await ChooseAsync(context, endpoints).ConfigureAwait(false)] : endpoints;
             string version = await DownloadAsync(context, endpoints, part).ConfigureAwait(false);
             File.Move(part, path, overwrite: true);
             Log("saved", ("path", path));
@@ -69,6 +70,31 @@ internal static class SnapshotCommand
                 File.Delete(part);
             }
         }
+    }
+
+    /// <summary>Returns the first endpoint that completes a linearizable read: a member that is cut off has old data.</summary>
+    private static async Task<string> ChooseAsync(CtlContext context, IReadOnlyList<string> endpoints)
+    {
+        EtcdException? failure = null;
+        foreach (string endpoint in endpoints)
+        {
+            await using EtcdClient client = await context.ConnectToOneAsync(endpoint).ConfigureAwait(false);
+            try
+            {
+                await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
+                    .MemberListAsync(new MemberListRequest { Linearizable = true }, options), isRead: true,
+                    timeout: context.CommandTimeout).ConfigureAwait(false);
+                return endpoint;
+            }
+            catch (EtcdException error) when (error.Kind != EtcdErrorKind.PermissionDenied)
+            {
+                Log("skipped a member", ("endpoint", endpoint), ("error", ErrorText.Of(error)));
+                failure = error;
+            }
+        }
+
+        throw new CommandException(ExitCodes.Interrupted,
+            "no member has confirmed that its data is current (--endpoints selects one regardless)", failure);
     }
 
     private static async Task<string> DownloadAsync(CtlContext context, IReadOnlyList<string> endpoints, string part)

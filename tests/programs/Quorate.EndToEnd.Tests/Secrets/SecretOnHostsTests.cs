@@ -63,6 +63,7 @@ public sealed class SecretOnHostsTests
         RunningProgram init = _admin.Start(Shell(_creation[2]));
         Assert.True(await init.ExitAsync(seconds: 180) == 0, init.Output);
         Assert.Contains("its voters are m1, m2, m3", init.Output);
+        Assert.Contains($"endpoints: {Urls}", await File.ReadAllLinesAsync($"{_admin.Folder}/admin.profile"));
         Assert.Contains("Authentication Status: true", await AdminAsync("auth status"));
     }
 
