@@ -28,6 +28,9 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     private Profile? Profile =>
         field ??= flags.Text(prefix + "profile") is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
 
+    /// <summary>The profile as the source of a certificate, and not only of endpoints.</summary>
+    private Profile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
+
     /// <param name="commandTimeout">The default of --command-timeout.</param>
     public static IEnumerable<FlagSet.Flag> Define(string commandTimeout = "5s") => new FlagSet()
         .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "Comma-separated client addresses of the members")
@@ -91,6 +94,19 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         return readProfile() is { } profile ? FileTlsOptions.Of(profile) : null;
     }
 
+    /// <summary>Warns on standard error if a profile expires soon or has expired, and returns it.</summary>
+    public static Profile WarnOfExpiry(Profile profile)
+    {
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        var expiry = Expiry.Of(profile.Read().TargetCertificate, backdating: CertificateAuthority.ClockTolerance);
+        if (now > expiry.Warning)
+        {
+            Console.Error.WriteLine($"Warning: {profile.Path} {expiry.Describe(now)}. Renew it with `etcdctl cluster issue`.");
+        }
+
+        return profile;
+    }
+
     private static T ReadFiles<T>(Func<T> read)
     {
         try
@@ -108,7 +124,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         var settings = new ConnectionSettings
         {
             Endpoints = endpoints,
-            Tls = TlsOf(Secret, () => Profile),
+            Tls = TlsOf(Secret, () => Credentials),
             CaFile = flags.Text(prefix + "cacert"),
             CertFile = flags.Text(prefix + "cert"),
             KeyFile = flags.Text(prefix + "key"),

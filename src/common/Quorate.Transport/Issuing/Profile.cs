@@ -14,6 +14,8 @@ internal sealed class Profile(string path) : ICertificateSource
 
     private readonly ReloadingFile<Content> _file = new(path, (content, _) => Parse(new SectionFile(path, content, Kind)));
 
+    public string Path { get; } = path;
+
     public IReadOnlyList<string> Endpoints => _file.Read().Endpoints;
 
     public CertificateTrust Trust => CertificateTrust.Of(() => _file.Read().Anchors);

@@ -101,7 +101,7 @@ internal static class RecoverCommand
         var settings = new ConnectionSettings { CaFile = PathOf("cacert"), CertFile = PathOf("cert"), KeyFile = PathOf("key") };
         FileTlsOptions? issued = ConnectionFlags.TlsOf(
             PathOf("cluster-secret") is { Length: > 0 } secret ? ClusterSecret.Open(secret) : null,
-            () => PathOf("profile") is { Length: > 0 } profile ? new Profile(profile) : null);
+            () => PathOf("profile") is { Length: > 0 } profile ? ConnectionFlags.WarnOfExpiry(new Profile(profile)) : null);
         return (issued ?? settings.ReadTls())?.Client ?? TlsClient.Default;
 
         string PathOf(string flag) =>

@@ -14,9 +14,13 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
 {
     private const int MaxRemembered = 1024;
 
+    /// <summary>Bridges the runs of a daily job.</summary>
+    private static readonly TimeSpan s_expiryMemory = TimeSpan.FromHours(25);
+
     private readonly Lock _lock = new();
     private readonly HashSet<Entry> _open = [];
     private readonly Dictionary<string, (Caller Caller, long Timestamp)> _closed = [];
+    private readonly Dictionary<string, (Caller Caller, long Timestamp)> _expiring = [];
 
     /// <summary>Registers a connection until the result is disposed.</summary>
     /// <param name="chain">The encoded certificates that were accepted.</param>
@@ -30,6 +34,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
             if (caller.IsListed)
             {
                 _closed.Remove($"{caller}");
+                _expiring.Remove($"{caller}");
             }
         }
 
@@ -58,6 +63,43 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         }
     }
 
+    /// <summary>Remembers a refused caller if its certificate was valid until it expired. Others can claim any name.</summary>
+    public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, TrustAnchors anchors)
+    {
+        DateTime end = sent[0].NotAfter.ToUniversalTime();
+        if (end < time.GetUtcNow().UtcDateTime && anchors.GetError(sent, CertificateTrust.ClientUsage, end) is null)
+        {
+            lock (_lock)
+            {
+                RememberIfExpiring(Caller.Of(sent[0], source));
+            }
+        }
+    }
+
+    /// <summary>Returns the callers of the last day whose certificates expire soon or have expired.</summary>
+    public IReadOnlyList<Caller> ListExpiring()
+    {
+        lock (_lock)
+        {
+            // A program with renewed credentials may have connected before its predecessor left.
+            ILookup<bool, Caller> byIsExpiring = _open.Select(each => each.Caller).ToLookup(IsExpiring);
+            HashSet<(string, IPAddress?)> renewed = _expiring.Count == 0 ? []
+                : [.. byIsExpiring[false].Where(each => each.IsListed).Select(each => (each.Owner, each.Address))];
+            foreach ((string key, (Caller caller, long timestamp)) in _expiring)
+            {
+                // A certificate for an hour is not worth a day of warnings.
+                TimeSpan age = time.GetElapsedTime(timestamp);
+                if (age > s_expiryMemory || (age > memory && age > caller.Expiry.End - caller.Expiry.Warning)
+                    || renewed.Contains((caller.Owner, caller.Address)))
+                {
+                    _expiring.Remove(key);
+                }
+            }
+
+            return [.. byIsExpiring[true], .. _expiring.Values.Select(each => each.Caller)];
+        }
+    }
+
     /// <summary>Closes the connections that these CAs would have refused. A certificate that has expired since stays.</summary>
     /// <returns>Their callers.</returns>
     public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
@@ -78,11 +120,22 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         return [.. untrusted.Select(each => each.Caller)];
     }
 
+    private bool IsExpiring(Caller caller) => caller.IsListed && time.GetUtcNow() > caller.Expiry.Warning;
+
+    private void RememberIfExpiring(Caller caller)
+    {
+        if (IsExpiring(caller) && _expiring.Count < MaxRemembered)
+        {
+            _expiring[$"{caller}"] = (caller, time.GetTimestamp());
+        }
+    }
+
     private void Remove(Entry entry)
     {
         Caller caller = entry.Caller;
         lock (_lock)
         {
+            RememberIfExpiring(caller);
             if (_open.Remove(entry) && caller.IsListed && _closed.Count < MaxRemembered)
             {
                 _closed[$"{caller}"] = (caller, time.GetTimestamp());

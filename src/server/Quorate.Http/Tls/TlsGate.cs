@@ -30,6 +30,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     private static readonly CallerAddressRule s_addressRule = new();
 
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
+    private readonly RepeatedRejections _repeated = new(TimeProvider.System);
 
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
@@ -151,6 +152,10 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             attempt.Registration =
                 (CallerRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
         }
+        else
+        {
+            tls.Callers?.AddRefused(sent, attempt.Caller, tls.Issued!.Issuer.Anchors);
+        }
 
         if (attempt.Refusal is not null || checksAddress)
         {
@@ -225,6 +230,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
         bool isExpected = attempt.WasAbandoned
             || (RefusesHttp2 && OpenSslReason.Of(attempt.Failure) == OpenSslReason.NoApplicationProtocol);
-        log.Write(isExpected ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
+        bool isQuiet = isExpected || (side == "peer" && _repeated.IsRepeated(attempt));
+        log.Write(isQuiet ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

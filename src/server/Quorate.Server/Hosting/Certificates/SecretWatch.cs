@@ -35,19 +35,21 @@ internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFil
         }
 
         string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
-        ILookup<bool, CallerRegistry.Caller> byIsCurrent = peers.List().Concat(clients.List())
-            .OrderBy(each => each.Owner, StringComparer.Ordinal).ToLookup(each => current.Contains(each.Issuer));
+        IEnumerable<CallerRegistry.Caller> previous = peers.List().Concat(clients.List())
+            .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
         member.Findings.Secret = new SecretReport
         {
             Generation = secret.Generation,
             Fingerprint = secret.Fingerprint,
             TrustsPrevious = secret.TrustsPrevious,
-            PreviousCallers = { byIsCurrent[false].Select(each => $"{each}").Distinct().Take(MaxCallers) },
+            PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(MaxCallers) },
         };
         return
         [
             .. FindGaps(),
-            .. byIsCurrent[true].Where(each => now > each.Expiry.Warning).DistinctBy(each => each.Owner).Take(MaxCallers)
+            .. peers.ListExpiring().Concat(clients.ListExpiring()).Where(each => current.Contains(each.Issuer))
+                .OrderBy(each => each.Expiry.End).ThenBy(each => each.Owner, StringComparer.Ordinal)
+                .DistinctBy(each => each.Owner).Take(MaxCallers)
                 .Select(each => new Concern(ConcernKind.CertificateExpiring, 0, $"The certificate with which {each.Owner} "
                     + $"connects {each.Expiry.Describe(now)}. Renew it with `etcdctl cluster issue`, and restart that program")),
         ];

@@ -1,0 +1,32 @@
+using System.Net;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>Keeps a peer that is refused for days from filling the log. Thread-safe.</summary>
+internal sealed class RepeatedRejections(TimeProvider time)
+{
+    private const int LinesPerMinute = 3;
+    private const int MaxCounted = 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(IPAddress?, string?, string), int> _counts = [];
+    private long _start = time.GetTimestamp();
+
+    /// <summary>Counts a rejection, and returns whether this minute has had enough lines about its caller and reason.</summary>
+    public bool IsRepeated(TlsAttempt attempt)
+    {
+        // A reason can contain the current time.
+        (IPAddress?, string?, string) key = ((attempt.Caller as IPEndPoint)?.Address, attempt.Certificate?.Description,
+            string.Concat(attempt.Reason.Where(char.IsLetter)));
+        lock (_lock)
+        {
+            if (time.GetElapsedTime(_start).TotalMinutes >= 1 || _counts.Count >= MaxCounted)
+            {
+                _counts.Clear();
+                _start = time.GetTimestamp();
+            }
+
+            return (_counts[key] = _counts.GetValueOrDefault(key) + 1) > LinesPerMinute;
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using System.Net;
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Http.Tls;
+using Quorate.Transport.Issuing;
+
+namespace Quorate.Server.Tests.Security;
+
+/// <summary>What a member remembers of callers that have left or were refused.</summary>
+public sealed class CallerMemoryTests
+{
+    private static readonly DateTimeOffset s_now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
+    private static readonly IPEndPoint s_source = new(IPAddress.Loopback, 1);
+
+    private readonly FakeTimeProvider _time = new(s_now);
+    private readonly CertificateAuthority _issuer = CreateIssuer();
+    private readonly CallerRegistry _callers;
+
+    public CallerMemoryTests() => _callers = new CallerRegistry(TimeSpan.FromMinutes(10), _time);
+
+    [Fact]
+    public void A_nightly_job_with_an_expiring_certificate_is_remembered_until_its_next_run_but_delays_no_retirement()
+    {
+        Connect(daysLeft: 20).Dispose();
+
+        _time.Advance(TimeSpan.FromHours(24));
+        Assert.Equal("job", Assert.Single(_callers.ListExpiring()).Owner);
+        Assert.Empty(_callers.List());
+
+        _time.Advance(TimeSpan.FromHours(2));
+        Assert.Empty(_callers.ListExpiring());
+    }
+
+    [Fact]
+    public void A_renewed_certificate_ends_the_warning_even_if_the_old_connection_closes_later()
+    {
+        Connect(daysLeft: 20).Dispose();
+        Connect(daysLeft: 365).Dispose();
+        Assert.Empty(_callers.ListExpiring());
+
+        IDisposable old = Connect(daysLeft: 20);
+        using IDisposable renewed = Connect(daysLeft: 365);
+        Assert.Single(_callers.ListExpiring());
+        old.Dispose();
+        Assert.Empty(_callers.ListExpiring());
+    }
+
+    [Theory]
+    [InlineData(true, 1)]
+    [InlineData(false, 0)]
+    public void An_expired_certificate_is_remembered_only_if_the_own_CA_has_signed_it(bool isOwn, int expected)
+    {
+        _callers.AddRefused([Issue(isOwn ? _issuer : CreateIssuer(), daysLeft: -1).Certificate], s_source, _issuer.Anchors);
+
+        Assert.Equal(expected, _callers.ListExpiring().Count);
+    }
+
+    [Fact]
+    public void The_same_rejection_is_logged_three_times_a_minute()
+    {
+        var rejections = new RepeatedRejections(_time);
+        bool IsLogged(string reason) => !rejections.IsRepeated(new TlsAttempt { Caller = s_source, Refusal = reason });
+
+        Assert.Equal(3, Enumerable.Range(0, 50).Count(second => IsLogged($"expired at {second}")));
+        Assert.True(IsLogged("revoked"));
+        _time.Advance(TimeSpan.FromMinutes(1));
+        Assert.True(IsLogged("expired at 0"));
+    }
+
+    private static CertificateAuthority CreateIssuer() =>
+        CertificateAuthority.Create("ca", s_now.AddYears(-2), TimeSpan.FromDays(3650), []);
+
+    private static Credential Issue(CertificateAuthority issuer, int daysLeft) =>
+        issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));
+
+    private IDisposable Connect(int daysLeft) =>
+        _callers.Add(CallerRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
+}
