@@ -100,6 +100,24 @@ public sealed class ClusterVerdictTests
         Assert.Equal([fault, shared, new(ConcernKind.Other, 0, "later")], new ClusterVerdict(members, true).Concerns);
     }
 
+    [Theory]
+    [InlineData(false, "(the error). Start it")]
+    [InlineData(true, "TLS fails (the error). If it has missed a rotation")]
+    public void An_absent_member_is_shown_with_the_last_dial_error_and_is_not_replaced_for_its_TLS(bool isRefused, string text)
+    {
+        MemberObservation absent = Member('R', 2) with { Condition = MemberCondition.Down };
+        MemberObservation witness = Member('R', 0).With(new()
+        {
+            Secret = new(),
+            Contacts = { new Verdicts.Contact { MemberId = absent.Id, DialError = "the\e error", IsTlsRefused = isRefused } },
+        });
+
+        Concern concern = Assert.Single(new ClusterVerdict([witness, Member('R', 1), absent], true).Concerns);
+
+        Assert.Contains(text, concern.Text);
+        Assert.Equal(isRefused, concern.Command is null);
+    }
+
     /// <param name="cuts">Pairs of indexes: the first member cannot call the second.</param>
     [Theory]
     [InlineData("RRR", "12 21", 0)]

@@ -113,6 +113,17 @@ internal static class ConcernFinder
 
         // A learner publishes itself only when it has caught up, which can take minutes.
         bool mayBeJoining = member is { IsLearner: true, Condition: MemberCondition.Unstarted };
+        Contact? dial = cluster.Members.SelectMany(each => each.FailedDials).Where(each => each.MemberId == member.Id)
+            .MaxBy(each => each.IsTlsRefused);
+        string error = dial is null ? "" : $" ({string.Concat(dial.DialError.Where(letter => !char.IsControl(letter)))})";
+        if (dial is { IsTlsRefused: true } && member.Condition != MemberCondition.Unstarted)
+        {
+            string remedy = cluster.Members.Any(each => each.Secret is not null)
+                ? "If it has missed a rotation, copy the current cluster secret to it. Otherwise check" : "Check";
+            return new Concern(ConcernKind.MemberDown, member.Id, $"{member.Label} accepts connections at {peers}, but TLS "
+                + $"fails{error}. {remedy} the peer certificates and the clocks");
+        }
+
         string fault = member.Condition switch
         {
             _ when hasOtherData => $"is missing, because a member of another cluster runs at {peers}",
@@ -121,7 +132,7 @@ internal static class ConcernFinder
             MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
             MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
             MemberCondition.Silent => $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
-            _ => $"is not connected at {peers}. Start it, or repair its network",
+            _ => $"is not connected at {peers}{error}. Start it, or repair its network",
         };
         bool isUnstarted = member.Condition == MemberCondition.Unstarted;
         var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,

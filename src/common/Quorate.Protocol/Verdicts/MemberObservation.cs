@@ -60,6 +60,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Null unless it is known to have a cluster secret.</summary>
     internal SecretReport? Secret { get; init; }
 
+    /// <summary>Its contacts with the members that it has failed to call.</summary>
+    internal IReadOnlyList<Contact> FailedDials { get; init; } = [];
+
     /// <summary>Passes what is known about the member on to a client.</summary>
     internal void AddTo(Contact contact)
     {
@@ -90,6 +93,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         NeedsCompaction = report.NeedsCompaction,
         IsDiskLow = report.IsDiskLow,
         Secret = report.Secret,
+        FailedDials = report.Contacts.Where(each => each.DialError.Length > 0).ToArray(),
         Findings = [.. report.Findings.Select(Concern.From)],
     };
 }

@@ -8,6 +8,9 @@ namespace Quorate.Replication.Running;
 /// <summary>Judges the cluster by one member's connections, leader and alarms, and the last reports of its peers.</summary>
 internal static class LocalVerdict
 {
+    /// <summary>The report has to fit into an HTTP header.</summary>
+    private const int MaxErrorLength = 160;
+
     /// <summary>Automatic compaction runs at least hourly.</summary>
     private static readonly TimeSpan s_longWithoutCompaction = TimeSpan.FromHours(2);
 
@@ -53,6 +56,9 @@ internal static class LocalVerdict
                 MemberId = peer.Id,
                 IsConnected = local.IsConnected(peer.Id),
                 SilenceMs = (long?)local.Transport.SinceLastContact(peer.Id)?.TotalMilliseconds ?? -1,
+                DialError = local.IsConnected(peer.Id) ? ""
+                    : string.Concat((local.Transport.LastFailureOf(peer.PeerUrls) ?? "").Take(MaxErrorLength)),
+                IsTlsRefused = !local.IsConnected(peer.Id) && local.Transport.WasTlsRefused(peer.PeerUrls),
             }),
         },
     };

@@ -31,6 +31,7 @@ internal sealed class Peer : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly StopEvidence _evidence = new();
     private readonly PeerCounters _counters;
+    private readonly RefusalBackoff _backoff;
     private IReadOnlyList<string> _urls;
     private int _url;
     private OutgoingStream? _appends;
@@ -48,6 +49,7 @@ internal sealed class Peer : IAsyncDisposable
     {
         _transport = transport;
         _urls = urls;
+        _backoff = new RefusalBackoff(transport.Time);
         Id = id;
         IsRemote = isRemote;
         Gone = _stopped.Token;
@@ -183,6 +185,7 @@ internal sealed class Peer : IAsyncDisposable
     {
         var stream = new OutgoingStream(isAppendStream, _counters.SentBytes);
         SetActive();
+        _backoff.Reset();
         LogStream("writer", isAppendStream);
         lock (_lock)
         {
@@ -235,6 +238,13 @@ internal sealed class Peer : IAsyncDisposable
 
     private async Task PostAsync(Message message)
     {
+        if (_backoff.IsActive)
+        {
+            _counters.SendFailures.Add();
+            _transport.Handler.ReportUnreachable(Id);
+            return;
+        }
+
         string failure;
         try
         {
@@ -372,6 +382,7 @@ internal sealed class Peer : IAsyncDisposable
                 }
 
                 SetInactive(PeerTransport.Describe(error), turn);
+                _backoff.NoteFailure(error);
                 if (error.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused }
                     && _evidence.Refused(url, Urls))
                 {
@@ -382,6 +393,7 @@ internal sealed class Peer : IAsyncDisposable
             pause = _transport.Time.GetElapsedTime(start) >= s_redialInterval ? TimeSpan.Zero
                 : new TimeSpan(Math.Clamp(2 * pause.Ticks, s_shortestRedial.Ticks, s_redialInterval.Ticks));
             await Task.Delay(pause, _transport.Time, _stopped.Token).ConfigureAwait(false);
+            await _backoff.WaitAsync(s_redialInterval, _stopped.Token).ConfigureAwait(false);
         }
     }
 
@@ -394,6 +406,7 @@ internal sealed class Peer : IAsyncDisposable
         using HttpResponseMessage response = await stream.OpenAsync(request).ConfigureAwait(false);
         Check(response, HttpStatusCode.OK, removed: HttpStatusCode.Gone);
         SetActive();
+        _backoff.Reset();
         LogStream("reader", isAppendStream);
         lock (_lock)
         {
