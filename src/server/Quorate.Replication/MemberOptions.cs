@@ -38,6 +38,9 @@ public sealed record MemberOptions
 
     internal SharedSettings SharedSettings { get; init; }
 
+    /// <summary>Gets the member's peer URLs from its data, before it serves anybody. It throws to refuse the start.</summary>
+    internal Action<IReadOnlyList<string>>? CheckStoredPeerUrls { get; init; }
+
     /// <summary>For a first start with --join, the cluster that lists this member as a learner; otherwise null.</summary>
     internal RemoteCluster? Enrolled { get; init; }
 

@@ -55,6 +55,7 @@ internal static class MemberFactory
         Bootstrapped start = await new Bootstrap(options, transport, log).RunAsync(cancellation).ConfigureAwait(false);
         try
         {
+            options.CheckStoredPeerUrls?.Invoke(start.Cluster.View.Members.GetValueOrDefault(start.Id)?.PeerUrls ?? []);
             if (options.Opened is { } opened)
             {
                 Version version = await opened(start.Id, start.Cluster.View, start.History.Current).ConfigureAwait(false);

@@ -58,14 +58,16 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     {
         FairScheduler.Shared.Prepare();
         PasswordWork.Prepare();
+        EtcdOptions given = options;
         while (true)
         {
             ProcessGuard.Current?.Resume();
             using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
             Prepared prepared = await PrepareAsync(options, sockets, cancellation).ConfigureAwait(false);
+            var guard = new PeerTlsGuard(given, log);
             try
             {
-                if (await TryStartAsync(prepared, sockets, cancellation).ConfigureAwait(false) is { } server)
+                if (await TryStartAsync(prepared, guard, sockets, cancellation).ConfigureAwait(false) is { } server)
                 {
                     return server;
                 }
@@ -119,7 +121,8 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     /// <summary>Starts the member, and then its listeners.</summary>
     /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
-    private async Task<EtcdServer?> TryStartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
+    private async Task<EtcdServer?> TryStartAsync(Prepared prepared, PeerTlsGuard guard, BoundSockets sockets,
+        CancellationToken cancellation)
     {
         (EtcdOptions options, OperationsOptions operations, TlsSettings tls, bool isInitialized) = prepared;
         PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
@@ -133,6 +136,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         {
             LeaseTime = LeaseTime,
             Supervisor = supervisor,
+            CheckStoredPeerUrls = stored => guard.Check(stored, options.PeerListenUrls),
         };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
         await using var waiting = new WaitingPorts(listeners, tls.Clients, log);
@@ -150,6 +154,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         _audit = null;
         try
         {
+            guard.Record();
             _chosen?.Write(options.DataDirectory, log);
             await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, cancellation).ConfigureAwait(false);
             if (joiner is not null && WaitsForVote)

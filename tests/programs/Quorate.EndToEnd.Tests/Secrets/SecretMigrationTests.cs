@@ -4,7 +4,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
-/// <summary>The ways to a cluster secret in docs/operations/securing.md other than "cluster init".</summary>
+/// <summary>The ways to and from a cluster secret in docs/operations/securing.md other than "cluster init".</summary>
 [Long]
 public sealed class SecretMigrationTests
 {
@@ -26,6 +26,41 @@ public sealed class SecretMigrationTests
         await AssertRefusedAsync(stranger, "permission denied");
         await WriteAndReadAllAsync(cluster.Admin);
         await cluster.SettledAsync();
+    }
+
+    [Fact]
+    public async Task A_member_that_missed_a_rotation_is_diagnosed_and_returns_and_can_leave_the_secret_for_files()
+    {
+        await using var cluster = new SecretCluster("https");
+        await cluster.CreateSecretAsync();
+        cluster.Members.ForEach(member => member.ExtraArguments.Add(cluster.SecretFlag(member)));
+        cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
+        Ctl holder = cluster.With($"--cluster-secret={cluster.Secret}");
+        await WriteAndReadAllAsync(holder);
+        ClusterMember late = cluster.Members[2];
+        await late.Program!.StopAsync();
+        await holder.RunAsync("cluster", "secret", "rotate");
+        await holder.RunAsync("cluster", "secret", "retire", "--force");
+        await cluster.IssueAsync("root", cluster.AdminProfile);
+        cluster.Members[..2].ForEach(cluster.CopySecretTo);
+
+        late.Restart();
+
+        // The command waits out its timeout for the member that serves no clients.
+        Ctl impatient = cluster.Admin with { Options = [$"--profile={cluster.AdminProfile}"] };
+        Command? status = null;
+        await Eventually.HoldsAsync(async () => (status = await impatient.TryAsync("member", "status")).Output
+            .Contains("If it has missed a rotation", StringComparison.Ordinal), () => $"{status}", seconds: 300);
+        Assert.Contains("unknown authority", status!.Output);
+        cluster.CopySecretTo(late);
+        await WriteAndReadAllAsync(cluster.Admin);
+
+        string files = $"{cluster.Folder}/files";
+        await holder.RunAsync("cluster", "issue", late.Name, "--for=member", $"--hosts={late.Host.Address}", $"--out={files}");
+        await StopAndConfigureAsync(late,
+            [.. ManualShell.Block("securing.md", "Go etcd members", "flags").Split().Select(word => word.Replace("go1", files))]);
+        late.Restart();
+        await WriteAndReadAllAsync(cluster.Admin);
     }
 
     [Fact]

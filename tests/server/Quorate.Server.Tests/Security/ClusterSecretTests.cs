@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Server.Hosting;
+using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Transport.Issuing;
 
@@ -81,7 +82,7 @@ public sealed class ClusterSecretTests : IDisposable
         File.WriteAllText(SecretFile, next.Retire().Export());
 
         await Eventually.HoldsAsync(async () => await Record.ExceptionAsync(() => root.GetAsync("a", Token))
-            is EtcdException error && error.Message.Contains("unknown authority", StringComparison.Ordinal));
+            is EtcdException error && error.Message.Contains("unknown certificate authority", StringComparison.Ordinal));
     }
 
     [Fact]
@@ -102,6 +103,50 @@ public sealed class ClusterSecretTests : IDisposable
         Assert.Empty(tls.Callers!.CloseUntrusted(next.Peers.Anchors));
         Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(next.Retire().Peers.Anchors)).Owner);
         Assert.False(socket.Connected);
+    }
+
+    [Fact]
+    public async Task A_client_that_is_refused_as_expired_is_named()
+    {
+        await using RunningServer server = await StartAsync();
+
+        await server.AssertRejectsAsync(_place.ClientPort, "expired certificate", "CN=late", Issue(_secret.Clients, "late", -1));
+
+        await server.ConcernAsync(ConcernKind.CertificateExpiring, "with which late connects expired at");
+    }
+
+    [Fact]
+    public async Task A_member_that_had_a_secret_opens_its_peer_port_only_after_a_start_that_allowed_http()
+    {
+        string http = $"--listen-peer-urls=http://{_place.Address}:{_place.PeerPort}";
+        await (await StartAsync()).DisposeAsync();
+
+        Assert.Contains("Add --cluster-secret",
+            (await Assert.ThrowsAsync<BootstrapException>(() => RunAsync(http, "--auto-tls"))).Message);
+
+        await RunAsync(http, $"--cluster-secret={SecretFile}", "--cluster-secret-allow-http");
+        await RunAsync(http, "--auto-tls");
+
+        async Task RunAsync(params string[] flags) =>
+            await (await RunningServer.StartAsync(_directory, _place, flags)).DisposeAsync();
+    }
+
+    [Theory]
+    [InlineData("--join=a", "https", "http", true)]
+    [InlineData("--join=a", "http", "http", false)]
+    [InlineData("--join=a --peer-auto-tls", "https", "https", false)]
+    [InlineData("--join=a --listen-peer-urls=http://127.0.0.1:1", "https", "http", false)]
+    [InlineData("--name=behind-a-sidecar", "https", "http", false)]
+    public void Without_a_record_of_a_secret_only_a_listener_that_join_chose_must_keep_TLS(string flags, string stored,
+        string listener, bool isRefused)
+    {
+        using var log = new RecordedLog();
+        var guard = new PeerTlsGuard(EtcdOptions.FromCommandLine([$"--data-dir={_directory}", .. flags.Split(' ')],
+            new Dictionary<string, string>()), log.Log);
+
+        Exception? error = Record.Exception(() => guard.Check([$"{stored}://a:1"], [EtcdUrl.Parse($"{listener}://a:1")]));
+
+        Assert.Equal(isRefused ? typeof(BootstrapException) : null, error?.GetType());
     }
 
     [Fact]
