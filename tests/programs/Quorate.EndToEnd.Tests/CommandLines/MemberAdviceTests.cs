@@ -63,6 +63,20 @@ public sealed partial class MemberAdviceTests
         await FailureAsync(ctl, "The cluster has no leader", "get", "k");
     }
 
+    [Fact]
+    [Interop]
+    public async Task Etcdctl_reports_a_stall_if_a_login_fails_because_a_disk_hangs()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4",
+            "--heartbeat-interval=20", "--election-timeout=200");
+        Ctl ctl = Ctl.To(cluster.Members[0]);
+        await ctl.RunAsync("user", "add", "root:secret", LongTimeout);
+        await ctl.RunAsync("auth", "enable", LongTimeout);
+        await using RunningProgram tracer =
+            await FailingProgram.InjectAsync(cluster.Members[0].Program!, "fsync,fdatasync:delay_enter=600s");
+        await FailureAsync(ctl, "The member makes no progress", "--user=root:secret", "member", "status");
+    }
+
     /// <summary>Also checks that the new member can start with the ETCD_INITIAL_CLUSTER value that "member add" prints.</summary>
     [Fact]
     public async Task Member_add_warns_about_a_duplicate_member_name()
