@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
 using Quorate.Client.Tests;
 using Quorate.Fairness;
@@ -17,6 +18,7 @@ namespace Quorate.Proxy.Tests;
 /// </summary>
 public sealed class SharedWatchTests : IAsyncLifetime
 {
+    private const int Slots = 64;
     private const long NoId = -1;
 
     /// <summary>A value size in bytes, so large that the proxy's queue for a client has room for only one such value.</summary>
@@ -28,6 +30,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private readonly ScriptedMember _member = new();
     private readonly ScriptedCall _call = new();
     private readonly Account _account = new Accounts(1 << 30).Create();
+    private readonly FakeTimeProvider _time = new();
+    private CatchUpSlots _slots = null!;
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
     private ClientStream _stream = null!;
@@ -37,7 +41,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
     {
         _server = await FakeServer.StartAsync(_member);
         _client = new EtcdClient(_server.Endpoint);
-        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()), [], "", _account);
+        _slots = new CatchUpSlots(Slots, _time);
+        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()) { Slots = _slots }, [], "", _account);
         _running = _stream.RunAsync(_call, _call, _ending.Token);
     }
 
@@ -186,6 +191,20 @@ public sealed class SharedWatchTests : IAsyncLifetime
         Create(id: 2, startRevision: 0);
         await AcceptAsync(startRevision: 0);
         Assert.True(await NextAsync() is { WatchId: 2, Created: true, Canceled: false });
+    }
+
+    [Fact]
+    public async Task A_watcher_that_never_catches_up_gives_its_slot_to_the_next()
+    {
+        await Task.WhenAll(Enumerable.Range(1, Slots - 1).Select(_ => _slots.TakeAsync(_ending.Token)));
+        Create(id: 1, startRevision: 1000);
+        await AcceptAsync(startRevision: 1000);
+        Assert.True(await NextAsync() is { WatchId: 1, Created: true });
+
+        Task next = _slots.TakeAsync(_ending.Token);
+        Assert.False(next.IsCompleted);
+        _time.Advance(CatchUpSlots.MaxHold);
+        await next;
     }
 
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };

@@ -141,6 +141,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     {
         const long Refused = -1;
         await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
+        CatchUpSlots.Slot slot = await shared.Slots.TakeAsync(cancellation).ConfigureAwait(false);
         string? refusal = null;
         if (request.WatchId != 0 && _watchers.ContainsKey(request.WatchId))
         {
@@ -153,6 +154,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
 
         if (refusal is not null)
         {
+            slot.Dispose();
             CountAnswer();
             var answer = new WatchResponse
             {
@@ -170,7 +172,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
         lock (_lock)
         {
-            _watchers[id] = new Watcher(this, shared, id, request, _allAnswered, cancellation);
+            _watchers[id] = new Watcher(this, shared, id, request, _allAnswered, slot, cancellation);
             _allAnswered = _watchers[id].Answered;
         }
     }

@@ -9,7 +9,7 @@ namespace Quorate.Proxy.Watching;
 internal sealed class RangeCharges
 {
     /// <summary>In bytes. The stream takes about 25 KiB, but makes little of the garbage that the budget allows for.</summary>
-    public const int Size = 16 * 1024;
+    public const int Size = 11 * 1024;
 
     private readonly Lock _lock = new();
     private readonly Dictionary<(string, ByteString), (Reservation Memory, int Watchers)> _ranges = [];

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;
 
@@ -11,6 +12,8 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
 
     public RangeCharges Charges { get; } = new();
+
+    public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
     /// <summary>Returns what all watchers have in common that can share a watch.</summary>
     public static (string, ByteString) KeyOf(string caller, WatchCreateRequest request) =>

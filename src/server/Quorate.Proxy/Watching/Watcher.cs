@@ -27,11 +27,14 @@ internal sealed class Watcher
     private readonly TaskCompletionSource _answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ResponseHeader _header = new();
     private bool _hasFallenBehind;
+    private CatchUpSlots.Slot? _slot;
 
     /// <param name="turn">Completes when all earlier watchers of the stream are <see cref="Answered"/>.</param>
+    /// <param name="slot">For its first watch. The stream takes these in order, so that none is held waiting for a turn.</param>
     public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
-        CancellationToken cancellation)
+        CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
+        _slot = slot;
         (_stream, _shared, Id, _request, _turn, Next) = (stream, shared, id, request, turn, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
@@ -134,11 +137,13 @@ internal sealed class Watcher
                 await sending.WaitAsync(_ending.Token).ConfigureAwait(false);
             }
 
+            using (CatchUpSlots.Slot slot = _slot ?? await _shared.Slots.TakeAsync(_ending.Token).ConfigureAwait(false))
             using (ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(_stream.Account, _ending.Token))
             {
+                _slot = null;
                 try
                 {
-                    return await ReadOwnWatchAsync(memory).ConfigureAwait(false);
+                    return await ReadOwnWatchAsync(memory, slot).ConfigureAwait(false);
                 }
                 catch (OperationCanceledException) when (memory.WasEvicted)
                 {
@@ -150,7 +155,7 @@ internal sealed class Watcher
         }
     }
 
-    private async Task<bool> ReadOwnWatchAsync(ResponseMemory memory)
+    private async Task<bool> ReadOwnWatchAsync(ResponseMemory memory, CatchUpSlots.Slot slot)
     {
         WatchCreateRequest request = SharedWatches.Comparable(_request);
         request.StartRevision = Next;
@@ -162,6 +167,7 @@ internal sealed class Watcher
             while (true)
             {
                 WatchResponse response = await reader.ReadAsync().ConfigureAwait(false);
+                slot.NoteResponse();
                 if (response.Canceled)
                 {
                     if (IsCreated && ClusterConnection.IsStale(response.CancelReason))
