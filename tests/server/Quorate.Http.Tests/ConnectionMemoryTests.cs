@@ -40,6 +40,25 @@ public sealed class ConnectionMemoryTests
         }
     }
 
+    [Fact]
+    public void A_wave_of_handshakes_delays_connections_but_refuses_no_stream()
+    {
+        ConnectionMemory memory = In(128, hasTls: true);
+        memory.AddHandshakes(600);
+
+        Assert.Equal(1450, Enumerable.Range(0, 1450).Count(_ => memory.TryAddStream(StreamSize, 1450)));
+        Assert.InRange(memory.Capacity, 0, 1450);
+    }
+
+    [Fact]
+    public void Fewer_connections_fit_with_HTTP_1()
+    {
+        ConnectionMemory memory = In(128);
+        memory.AddHttp1(3018);
+
+        Assert.Equal(3018, memory.Capacity);
+    }
+
     private static ConnectionMemory In(long mebibytes, bool hasTls = false) =>
         new(() => ((mebibytes << 20) / 4 * 3, mebibytes << 20)) { HasTls = hasTls };
 }

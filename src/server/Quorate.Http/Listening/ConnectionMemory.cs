@@ -18,9 +18,13 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     private const long PlainHeap = 8 << 10;
     private const long TlsHeap = 14 << 10;
     private const long TlsTotal = 36 << 10;
+    private const long HandshakeExtra = 40 << 10;
+    private const long Http1Extra = 11 << 10;
 
     private long _streams;
     private long _native;
+    private long _handshakes;
+    private long _http1;
 
     public ConnectionMemory()
         : this(() => (ProcessMemory.Heap, ProcessMemory.Total))
@@ -30,7 +34,7 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     public bool HasTls { get; set; }
 
     /// <summary>The number of connections that fit now, including the open ones.</summary>
-    public long Capacity => Math.Max(CapacityBeside(Volatile.Read(ref _streams)), Least);
+    public long Capacity => Math.Max(CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)), Least);
 
     /// <summary>Connections and streams get two thirds of the heap that is free at the start.</summary>
     private long Room => (limits().Heap - BaseHeap) / 3 * 2;
@@ -39,7 +43,7 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     public bool TryAddStream(long bytes, long connections)
     {
         long streams = Interlocked.Add(ref _streams, bytes);
-        if (streams <= Math.Max(Room / 8, Least * bytes) || CapacityBeside(streams) >= connections + Least)
+        if (streams <= Math.Max(Room / 8, Least * bytes) || CapacityBeside(streams, handshakes: 0) >= connections + Least)
         {
             return true;
         }
@@ -53,7 +57,17 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     /// <summary>Changes the bytes that OpenSSL holds beyond those of ordinary connections.</summary>
     public void AddNative(long bytes) => Interlocked.Add(ref _native, bytes);
 
-    private long CapacityBeside(long streams) => HasTls
-        ? Math.Min((Room - streams) / TlsHeap, (limits().Total - BaseTotal - streams - Volatile.Read(ref _native)) / TlsTotal)
-        : (Room - streams) / PlainHeap;
+    /// <summary>Handshakes end soon. So they delay new connections, but refuse no stream, which clients would give up.</summary>
+    public void AddHandshakes(int count) => Interlocked.Add(ref _handshakes, count);
+
+    /// <summary>Counts connections that Kestrel serves, each with the one call or watch that it can have.</summary>
+    public void AddHttp1(int count) => Interlocked.Add(ref _http1, count);
+
+    private long CapacityBeside(long streams, long handshakes)
+    {
+        long heap = streams + (Volatile.Read(ref _http1) * Http1Extra);
+        long total = heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
+        return HasTls ? Math.Min((Room - heap) / TlsHeap, (limits().Total - BaseTotal - total) / TlsTotal)
+            : (Room - heap) / PlainHeap;
+    }
 }

@@ -29,6 +29,8 @@ internal sealed class HalfClose
         var state = new HalfClose(connection);
         connection.Features.Set(state);
         connection.ConnectionClosed = state._disconnected.Token;
+        ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
+        memory?.AddHttp1(1);
         try
         {
             using CancellationTokenRegistration ending = state._inputEnded.Register(state.Linger);
@@ -37,6 +39,7 @@ internal sealed class HalfClose
         finally
         {
             state._countedIn?.Leave();
+            memory?.AddHttp1(-1);
         }
     }
 

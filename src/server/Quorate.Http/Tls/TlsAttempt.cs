@@ -19,6 +19,7 @@ internal sealed class TlsAttempt
     public static readonly AsyncLocal<TlsAttempt?> Current = new();
 
     private long _native;
+    private int _handshakes;
 
     public EndPoint? Caller { get; init; }
 
@@ -75,10 +76,11 @@ internal sealed class TlsAttempt
     public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
 
     /// <summary>Records how many bytes more than for an ordinary connection OpenSSL holds from now on.</summary>
-    public void CountNative(long bytes)
+    public void CountNative(long bytes, int handshakes = 0)
     {
         Memory?.AddNative(bytes - _native);
-        _native = bytes;
+        Memory?.AddHandshakes(handshakes - _handshakes);
+        (_native, _handshakes) = (bytes, handshakes);
     }
 
     private static bool IsEof(Exception failure) =>

@@ -21,9 +21,6 @@ namespace Quorate.Http.Tls;
 /// <param name="checksAddress">Whether a certificate must be valid for the address from which its owner connects (§10.3).</param>
 internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
 {
-    /// <summary>What OpenSSL holds only during a handshake, in bytes.</summary>
-    private const int HandshakeSize = 40 << 10;
-
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(10);
@@ -63,7 +60,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             connection.Transport = new HandshakePipe(transport, attempt);
         }
 
-        attempt.CountNative(HandshakeSize + ContextSize);
+        attempt.CountNative(ContextSize, handshakes: 1);
         try
         {
             await next(connection).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
@@ -35,7 +36,7 @@ internal sealed class SegmentCache(Func<long> limit)
     {
         lock (_lock)
         {
-            return row.CompareTo(_scanned) < 0 && Bytes < limit();
+            return row.CompareTo(_scanned) < 0 && Bytes < limit() && !ProcessMemory.IsShort;
         }
     }
 
