@@ -1,7 +1,9 @@
 using System.Threading.Channels;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
+using Quorate.Protocol;
 
 namespace Quorate.Http.Tests;
 
@@ -9,7 +11,7 @@ public sealed class RequestPipelineTests
 {
     private const int Window = 1000;
 
-    private readonly RequestPipeline _pipeline = new(Window);
+    private readonly RequestPipeline _pipeline = new(Window) { Time = new FakeTimeProvider() };
 
     [Fact]
     public async Task A_stream_reads_ahead_up_to_the_window_and_responds_in_order()
@@ -68,15 +70,39 @@ public sealed class RequestPipelineTests
         Assert.Null(stream.Buffered);
     }
 
+    [Fact]
+    public async Task A_response_is_updated_for_the_time_that_it_has_waited_behind_another()
+    {
+        var stream = new TestStream(_pipeline, requests: 3, ready: 1);
+        ((FakeTimeProvider)_pipeline.Time).Advance(TimeSpan.FromSeconds(5.5));
+
+        await stream.FinishAsync();
+
+        Assert.Equal([0, -5, 2], stream.Written);
+    }
+
+    [Theory]
+    [InlineData(10, 6)]
+    [InlineData(4, 99)]
+    [InlineData(0, 0)]
+    public async Task A_late_renewal_reports_the_rest_of_its_TTL_or_is_repeated(long ttl, long expected)
+    {
+        var update = LateRenewals.Updater(_ => Task.FromResult(new LeaseKeepAliveResponse { TTL = 99 }));
+
+        Assert.Equal(expected, (await update(new LeaseKeepAliveResponse { TTL = ttl }, 4)).TTL);
+    }
+
     private sealed class TestStream : IServerStreamWriter<int>
     {
         private readonly Channel<Task<int>> _requests = Channel.CreateUnbounded<Task<int>>();
 
-        public TestStream(RequestPipeline pipeline, int requests, long memory = 1 << 30)
+        public TestStream(RequestPipeline pipeline, int requests, long memory = 1 << 30, int ready = -1)
         {
             Outcomes = [.. Enumerable.Range(0, requests).Select(_ => new TaskCompletionSource<int>())];
+            Outcomes.ElementAtOrDefault(ready)?.SetResult(ready);
             Array.ForEach(Outcomes, outcome => _requests.Writer.TryWrite(outcome.Task));
-            Running = pipeline.RunAsync(StartNextAsync, this, new CallMemory(new Accounts(memory).Create()), default);
+            Running = pipeline.RunAsync(StartNextAsync, (_, seconds) => Task.FromResult(-(int)seconds), this,
+                new CallMemory(new Accounts(memory).Create()), default);
         }
 
         public TaskCompletionSource<int>[] Outcomes { get; }
@@ -98,7 +124,7 @@ public sealed class RequestPipelineTests
             _requests.Writer.Complete(error);
             for (int index = Outcomes.Length - 1; index >= 0; index--)
             {
-                Outcomes[index].SetResult(index);
+                Outcomes[index].TrySetResult(index);
             }
 
             return Running;

@@ -23,26 +23,38 @@ internal sealed class RequestPipeline(int window = 4096)
 
     private int _streamsAhead;
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     /// <summary>Serves a stream until it ends. An error is thrown after the responses to all earlier requests.</summary>
     /// <param name="startNext">
     /// Reads, checks and starts the next request, and returns the task of its response; null after the last one. Calls do not
     /// overlap.
     /// </param>
-    public async Task RunAsync<T>(Func<CancellationToken, Task<Task<T>?>> startNext, IServerStreamWriter<T> responses,
-        CallMemory memory, CancellationToken cancellation)
+    /// <param name="update">Corrects a response that has waited behind others for the given whole seconds, at least one.</param>
+    public async Task RunAsync<T>(Func<CancellationToken, Task<Task<T>?>> startNext, Func<T, long, Task<T>> update,
+        IServerStreamWriter<T> responses, CallMemory memory, CancellationToken cancellation)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        var pending = new Queue<Task<T>>(1);
+        var pending = new Queue<(Task<T> Response, Task<long>? ReadyAt)>(1);
         Task<Task<T>?>? next = null;
+        Task<long>? readyAt = null;
         int ahead = 0;
         try
         {
             while (true)
             {
-                if (pending.TryPeek(out Task<T>? first) && first.IsCompleted)
+                pending.TryPeek(out (Task<T> Response, Task<long>? ReadyAt) head);
+                Task<T>? first = head.Response;
+                if (first is { IsCompleted: true })
                 {
-                    T response = await pending.Dequeue().ConfigureAwait(false);
-                    responses.WriteOptions = pending.TryPeek(out first) && first.IsCompletedSuccessfully ? s_more : s_last;
+                    T response = await pending.Dequeue().Response.ConfigureAwait(false);
+                    if (SecondsSince(head.ReadyAt) is > 0 and long seconds)
+                    {
+                        response = await update(response, seconds).ConfigureAwait(false);
+                    }
+
+                    bool hasMore = pending.TryPeek(out head) && head.Response.IsCompletedSuccessfully;
+                    responses.WriteOptions = hasMore && SecondsSince(head.ReadyAt) == 0 ? s_more : s_last;
                     await responses.WriteAsync(response, cancellation).ConfigureAwait(false);
                     Release(memory, ref ahead, keep: Math.Max(pending.Count - 1, 0));
                     continue;
@@ -56,18 +68,22 @@ internal sealed class RequestPipeline(int window = 4096)
                         return;
                     }
 
-                    pending.Enqueue(only);
-                    next = null;
+                    pending.Enqueue((only, readyAt));
+                    (next, readyAt) = (null, null);
                     continue;
                 }
 
                 next ??= startNext(ending.Token);
                 bool isReading = !next.IsCompleted;
-                if (!isReading && next is { IsCompletedSuccessfully: true, Result: { } started } && TryReserve(memory, ref ahead))
+                if (!isReading && next is { IsCompletedSuccessfully: true, Result: { } started })
                 {
-                    pending.Enqueue(started);
-                    next = null;
-                    continue;
+                    readyAt ??= StampAsync(started);
+                    if (TryReserve(memory, ref ahead))
+                    {
+                        pending.Enqueue((started, readyAt));
+                        (next, readyAt) = (null, null);
+                        continue;
+                    }
                 }
 
                 Task progress = isReading ? Task.WhenAny(first, next) : first;
@@ -84,7 +100,8 @@ internal sealed class RequestPipeline(int window = 4096)
             if (pending.Count > 0 || next is not (null or { IsCanceled: true }))
             {
                 await ending.CancelAsync().ConfigureAwait(false);
-                await Task.WhenAll([.. pending, FinishAsync(next)]).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.WhenAll([.. pending.Select(each => each.Response), FinishAsync(next)])
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             Release(memory, ref ahead, keep: 0);
@@ -98,6 +115,15 @@ internal sealed class RequestPipeline(int window = 4096)
             await started.ConfigureAwait(false);
         }
     }
+
+    private async Task<long> StampAsync(Task response)
+    {
+        await response.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return Time.GetTimestamp();
+    }
+
+    private long SecondsSince(Task<long>? stamp) =>
+        stamp is { IsCompleted: true } ? (long)Time.GetElapsedTime(stamp.Result).TotalSeconds : 0;
 
     private bool TryReserve(CallMemory memory, ref int ahead)
     {

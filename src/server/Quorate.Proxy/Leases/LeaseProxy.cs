@@ -57,7 +57,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     {
         string caller = Upstream.CallerOf(context);
         Metadata headers = Upstream.HeadersOf(context);
-        return _pipeline.RunAsync(StartNextAsync, responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
+        return _pipeline.RunAsync(StartNextAsync, LateRenewals.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
+            responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
 
         async Task<Task<LeaseKeepAliveResponse>?> StartNextAsync(CancellationToken ending) =>
             await requestStream.MoveNext(ending).ConfigureAwait(false)

@@ -29,8 +29,8 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     /// <summary>The reason for each URL at which the last request has failed.</summary>
     private readonly ConcurrentDictionary<string, Exception> _failures = new();
 
-    /// <summary>Each renewal outside a batch takes a connection. They must leave enough for the other requests.</summary>
-    private readonly SemaphoreSlim _renewals = new(256);
+    /// <summary>Each renewal outside a batch takes a connection.</summary>
+    private readonly SlowStart _renewals = new(TimeProvider.System);
 
     public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
         urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
@@ -67,7 +67,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     {
         string type = path == RenewalBatch.Path ? "application/octet-stream" : "application/protobuf";
         var query = new Query(HttpMethod.Post, path, Timeout.InfiniteTimeSpan) { Body = (type, request) };
-        SemaphoreSlim? slots = path == LeaseRequests.RenewPath ? _renewals : null;
+        SlowStart? slots = path == LeaseRequests.RenewPath ? _renewals : null;
         await (slots?.WaitAsync(cancellation) ?? Task.CompletedTask).ConfigureAwait(false);
         try
         {
@@ -76,6 +76,9 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
                 HttpStatusCode.OK => body,
                 HttpStatusCode.NotFound => null,
                 HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
+
+                // A proxy between the members may pass only etcd's paths.
+                HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed when path == RenewalBatch.Path => null,
                 _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
             }, failure => throw failure, cancellation).ConfigureAwait(false);
         }

@@ -59,7 +59,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
     {
         services.CheckCall(context);
-        return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation), responseStream,
+        return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation),
+            LateRenewals.Updater(id => RenewAsync(new() { ID = id }, context.CancellationToken)), responseStream,
             (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 
