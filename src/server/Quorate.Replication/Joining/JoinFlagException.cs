@@ -7,4 +7,7 @@ internal sealed class JoinFlagException : EtcdException
 {
     public JoinFlagException(string cause, string remedy)
         : base(StatusCode.FailedPrecondition, cause) => Advice = remedy;
+
+    /// <summary>Whether a running cluster has refused the credentials, or the lack of them.</summary>
+    public bool NeedsLogin { get; init; }
 }

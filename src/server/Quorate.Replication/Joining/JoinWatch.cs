@@ -58,7 +58,11 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         answers.RemoveAll(each => each.MemberId == member.Id && !network.IsOnOtherHost(each.Endpoint));
 
         // A smaller cluster has no quorum after the loss of a disk, whatever its flags are.
-        string? obstacle = view.Voters.Length < 3 ? null : await FindObstacleAsync(view, answers, failures).ConfigureAwait(false);
+        string? stranger = await FindOtherClusterAsync(answers).ConfigureAwait(false);
+        string? obstacle = view.Voters.Length < 3 ? null
+            : stranger ?? await FindObstacleAsync(view, answers, failures).ConfigureAwait(false);
+        member.Findings.Report("stranger",
+            stranger is null || obstacle is not null ? [] : [new Concern(ConcernKind.OtherCluster, 0, stranger)]);
         member.Findings.Report("rejoin", obstacle is null ? []
             : [new Concern(ConcernKind.CannotRejoin, member.Id, $"{_options.Name} cannot rejoin after a lost disk: {obstacle}")]);
 
@@ -100,6 +104,16 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
                 + "setting and restart the member")]
             : [];
 
+    private async Task<string?> FindOtherClusterAsync(List<MemberListing> answers)
+    {
+        History?[] histories = await _finder.AskHistoriesAsync(answers, member.Ending).ConfigureAwait(false);
+        MemberListing? stranger = answers.Where((answer, index) => answer.ClusterId != member.ClusterId
+            || History.Differ(histories[index], member.History)).FirstOrDefault();
+        return stranger is null ? null
+            : $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. If a restore or recovery has missed "
+                + "some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join";
+    }
+
     private async Task<string?> FindObstacleAsync(ClusterView view, List<MemberListing> answers,
         List<Outcome<MemberListing>> failures)
     {
@@ -112,14 +126,6 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
             string alone = string.Join("; ", failures.Select(each => $"{each}").Prepend("its --join leads to no other voter"));
             return Preflight.FindWrongFlag(failures)?.Explanation
                 ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);
-        }
-
-        History?[] histories = await _finder.AskHistoriesAsync(answers, member.Ending).ConfigureAwait(false);
-        if (answers.Where((answer, index) => answer.ClusterId != member.ClusterId
-            || History.Differ(histories[index], member.History)).FirstOrDefault() is { } stranger)
-        {
-            return $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. If a restore or recovery has missed "
-                + "some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join";
         }
 
         RemoteCluster?[] told =

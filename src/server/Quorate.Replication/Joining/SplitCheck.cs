@@ -7,12 +7,15 @@ namespace Quorate.Replication.Joining;
 
 /// <summary>
 /// Keeps a member with data from bringing its cluster up while another one runs at the URLs of --join, as after a restore that
-/// some hosts have missed. It never refuses a member whose own cluster is already running.
+/// some hosts have missed. It never refuses a member whose own cluster has a leader.
 /// </summary>
 internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
     /// <summary>Members that start together wait this long for each other. The second look finds a slower cluster.</summary>
     private static readonly TimeSpan s_briefTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>For the question that spares an ordinary restart all others. Before a refusal, it is asked again.</summary>
+    private static readonly TimeSpan s_shortcutTimeout = TimeSpan.FromMilliseconds(300);
 
     private readonly ClusterFinder _finder = new(network, transport);
     private bool _needsSecondLook;
@@ -24,18 +27,24 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         CancellationToken cancellation)
     {
         var own = new Identity(id, view, history);
-        if (!own.IsAlone && await IsRunningAsync(own, s_briefTimeout, cancellation).ConfigureAwait(false))
+        if (!own.IsAlone && await HasLeaderAsync(own, s_shortcutTimeout, cancellation).ConfigureAwait(false))
         {
             return [];
         }
 
         _needsSecondLook = true;
-        (List<MemberListing> answers, _) =
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(Urls, cancellation, own.IsAlone ? null : s_briefTimeout).ConfigureAwait(false);
+        if (own.IsFreshRestore && failures.Find(each => each.Error is JoinFlagException { NeedsLogin: true }) is { } locked)
+        {
+            // Nobody can have joined this member yet, and empty members ask for no login.
+            throw TwoClusters(own, locked.Endpoint, "a cluster that requires a login");
+        }
+
         if (await FindRefusalAsync(own, answers, cancellation).ConfigureAwait(false) is { } refusal)
         {
             _needsSecondLook = false;
-            return await IsRunningAsync(own, timeout: null, cancellation).ConfigureAwait(false) ? answers : throw refusal;
+            return await HasLeaderAsync(own, timeout: null, cancellation).ConfigureAwait(false) ? answers : throw refusal;
         }
 
         return answers;
@@ -59,21 +68,21 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         // The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
         return own.IsAlone && answers.Find(answer => answer.MemberId == member.Id
             && !answer.Members.Any(each => each.ClientUrls.Intersect(options.ClientUrls).Any())) is { } twin
-            ? TwoClusters(own, twin, history: null)
+            ? TwoClusters(own, twin.Endpoint, Describe(twin.ClusterId, history: null))
             : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false);
     }
 
     private static string Describe(ulong clusterId, History? history) =>
         history is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {history})";
 
-    /// <summary>Whether another voter has finished its start. It may need this member for its quorum.</summary>
-    private async Task<bool> IsRunningAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
+    /// <summary>Whether another voter knows a leader, or may. Without one, this start could revive an abandoned cluster.</summary>
+    private async Task<bool> HasLeaderAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
     {
         List<Task<RemoteCluster?>> asked = [.. own.View.Voters.Where(voter => voter.Id != own.Id)
             .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, timeout))];
         while (asked.Count > 0)
         {
-            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Report: not { IsStarting: true } } answer
+            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Report: null or { KnowsLeader: true } } answer
                 && answer.IsOf(own.View.ClusterId, own.History))
             {
                 return true;
@@ -92,7 +101,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
             if (own.DiffersFrom(other.ClusterId, history) && Competes(own, other, history)
                 && !await GivesWayAsync(own, other, history, cancellation).ConfigureAwait(false))
             {
-                return TwoClusters(own, other, history);
+                return TwoClusters(own, other.Endpoint, Describe(other.ClusterId, history));
             }
         }
 
@@ -106,10 +115,14 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     private bool Competes(Identity own, MemberListing other, History? history) => own.IsAlone || history is { IsRebuilt: true }
         || other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
 
-    /// <summary>Members that a recovery has left without a quorum stop as soon as they call the recovered one.</summary>
+    /// <summary>
+    /// Members that a recovery has left without a quorum stop as soon as they call the recovered one. And a restored cluster that
+    /// has grown again is not held down by a leftover without a quorum, whose peers cannot start beside it.
+    /// </summary>
     private async Task<bool> GivesWayAsync(Identity own, MemberListing other, History? history, CancellationToken cancellation)
     {
-        if (own.History?.Replaces(history) != true || other.Members.All(member => member.Id != own.Id))
+        bool isEstablished = own is { IsAlone: false, History: { IsRebuilt: true, IsComplete: true } };
+        if (!isEstablished && (own.History?.Replaces(history) != true || other.Members.All(member => member.Id != own.Id)))
         {
             return false;
         }
@@ -125,9 +138,9 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         }
     }
 
-    private BootstrapException TwoClusters(Identity own, MemberListing other, History? history) =>
+    private BootstrapException TwoClusters(Identity own, JoinEndpoint endpoint, string other) =>
         new($"there are two clusters: {options.DataDirectory} belongs to {Describe(own.View.ClusterId, own.History)}, and "
-            + $"{other.Endpoint} of --join to {Describe(other.ClusterId, history)}")
+            + $"{endpoint} of --join to {other}")
         {
             Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
                 + "cluster, move their data directories away, and start all members again. To keep the other cluster's data, "
@@ -140,7 +153,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         public bool IsAlone => View.Members.Count <= 1;
 
         /// <summary>Two restores of one snapshot have matching histories until both have run.</summary>
-        private bool IsFreshRestore =>
+        public bool IsFreshRestore =>
             IsAlone && View.Members.ContainsKey(Id) && History is { Origin: HistoryOrigin.Restored, IsComplete: false };
 
         public bool DiffersFrom(ulong clusterId, History? other) =>

@@ -41,6 +41,13 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     internal bool HasSeenStart(ulong asker) => StandingOfAsker == Standing.Started
         || Members.Any(member => member.Id == asker && member.HasPublished);
 
+    /// <summary>
+    /// Whether the reporting member has restored or recovered data that an empty member would compete with. With a new token,
+    /// the hosts of a cluster that was restored long ago may move to a new one, one at a time.
+    /// </summary>
+    internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => History is { IsRebuilt: true }
+        && (ClusterId == clusterId || !Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(peerUrls).Any()));
+
     /// <summary>Whether the reporting member belongs to a cluster with this id and history, as far as one can tell.</summary>
     internal bool IsOf(ulong clusterId, History? history) => ClusterId == clusterId && !History.Differ(History, history);
 }

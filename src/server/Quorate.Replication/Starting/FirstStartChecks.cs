@@ -35,9 +35,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
         foreach ((string url, RemoteCluster? other) in _otherUrls.Zip(running))
         {
-            // With a new token, the hosts of a cluster that was restored long ago may move to a new one, one at a time.
-            if (other is { History.IsRebuilt: true } && (other.ClusterId == clusterId
-                || !other.Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any())))
+            if (other?.ForbidsBootstrap(clusterId, options.PeerUrls) == true)
             {
                 throw Refusals.EmptyBesideData(options, url, other);
             }

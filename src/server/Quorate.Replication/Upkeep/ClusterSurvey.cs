@@ -60,7 +60,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Voters.Where(each => !each.HasPublished), local.Ending)
             .ConfigureAwait(false);
         if (Array.Find(answers, each => each.Cluster is { History.Origin: HistoryOrigin.Restored } other
-            && other.ClusterId == local.ClusterId) is { } restored && IsUnused())
+            && other.ForbidsBootstrap(local.ClusterId, _options.PeerUrls)) is { } restored && IsUnused())
         {
             local.Lifetime.Fail("identity", Refusals.EmptyBesideData(_options, restored.Member.PeerUrls[0], restored.Cluster!));
         }

@@ -32,8 +32,10 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             }
 
             context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
-            context.Response.Headers[ReportHeader.Name] = ReportHeader.Format(member.Report);
         }
+
+        // A member that checks whether it may start has not announced its id yet.
+        context.Response.Headers[ReportHeader.Name] = ReportHeader.Format(member.Report);
 
         if (member.Divergence.Reason is not null)
         {

@@ -41,17 +41,29 @@ public sealed class RestoreMistakeTests
     }
 
     [Fact]
-    public void A_restore_for_a_test_does_not_keep_a_running_cluster_from_regaining_its_quorum()
+    public void A_leftover_without_a_leader_does_not_let_its_peer_revive_the_old_cluster()
     {
         Bootstrap(_cluster.Machines);
+        RestoreBesideLeftover();
+
+        AssertRefused(_cluster[1]);
+    }
+
+    [Fact]
+    public void A_leftover_without_a_quorum_does_not_keep_the_restored_majority_down()
+    {
+        Bootstrap(_cluster.Machines);
+        RestoreBesideLeftover();
+        _cluster[1].Disk = new SimulatedDisk(2);
+        _joining.Join(_cluster[1], new JoinSettings([_cluster[0].ClientUrl]));
         _cluster.Machines[..2].ForEach(machine => machine.Stop());
-        RestoreAlone(_cluster[0]);
-        _joining.Join(_cluster[0], new JoinSettings([_cluster[0].ClientUrl]));
 
+        Task<Member> start = _joining.Start(_cluster[0]);
         _joining.Join(_cluster[1]);
+        _joining.Finish(_cluster[0], start);
 
-        _cluster.Put(_cluster[1], "k", "v");
-        Assert.Equal("v", _cluster.Get(_cluster[2], "k"));
+        _cluster.Put(_cluster[0], "k", "v");
+        Assert.Equal("v", _cluster.Get(_cluster[1], "k"));
     }
 
     [Fact]
@@ -87,9 +99,10 @@ public sealed class RestoreMistakeTests
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Empty_members_yield_to_a_restored_one_that_starts_late_unless_they_were_written_to(bool isWritten)
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public void Empty_members_yield_to_a_restored_one_that_starts_late_unless_they_were_written_to(bool isWritten, bool isAlone)
     {
         Bootstrap(_cluster.Machines[1..]);
         if (isWritten)
@@ -97,7 +110,7 @@ public sealed class RestoreMistakeTests
             _cluster.Put(_cluster[1], "k", "v");
         }
 
-        Restore(_cluster[0], _cluster.InitialCluster);
+        Restore(_cluster[0], isAlone ? [("a", [Placeholder])] : _cluster.InitialCluster);
         _cluster[0].Start();
         ulong id = _cluster[0].Running.Id;
         _cluster.Loses = message => message.From == id || message.To == id;
@@ -151,6 +164,14 @@ public sealed class RestoreMistakeTests
         IReadOnlyList<ClusterMember> members = new InitialCluster(initialCluster).ToMembers("virtual");
         ulong id = members.Single(member => member.Name == machine.Name).Id;
         RestoredMember.Write(files, Snapshots, "/data/member/wal", id, members, bump: 0, (_, _) => { });
+    }
+
+    private void RestoreBesideLeftover()
+    {
+        _cluster.Machines[..2].ForEach(machine => machine.Stop());
+        _cluster.Until(() => _cluster[2].Running.LeaderId == 0);
+        RestoreAlone(_cluster[0]);
+        _joining.Join(_cluster[0], new JoinSettings([_cluster[0].ClientUrl]));
     }
 
     private void Bootstrap(List<VirtualMember> machines)

@@ -358,7 +358,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
             {
                 History = History,
-                Report = own.IsReady ? null : new() { IsStarting = true },
+                Report = own is { IsReady: true, LeaderId: not 0 } ? null
+                : new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
                 StandingOfAsker = standing,
                 RunsGo = machine.Number % 2 == 0,
             };

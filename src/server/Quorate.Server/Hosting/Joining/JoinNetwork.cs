@@ -210,7 +210,10 @@ internal sealed class JoinNetwork : IJoinNetwork
             if (NeedsLogin(refusal) || refusal.Kind == EtcdErrorKind.AuthenticationFailed)
             {
                 return new JoinFlagException(refusal.Message,
-                    "give --join-user and its password, or --join-cert, for a user with the role root");
+                    "give --join-user and its password, or --join-cert, for a user with the role root")
+                {
+                    NeedsLogin = true,
+                };
             }
 
             return refusal.Code == StatusCode.Unimplemented ? new NotServedException("it serves no gRPC") : refusal;
