@@ -193,17 +193,23 @@ public sealed class SharedWatchTests : IAsyncLifetime
         Assert.True(await NextAsync() is { WatchId: 2, Created: true, Canceled: false });
     }
 
-    [Fact]
-    public async Task A_watcher_that_never_catches_up_gives_its_slot_to_the_next()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(1000)]
+    public async Task A_watcher_that_never_catches_up_gives_its_slot_to_the_next(long startRevision)
     {
         await Task.WhenAll(Enumerable.Range(1, Slots - 1).Select(_ => _slots.TakeAsync(_ending.Token)));
-        Create(id: 1, startRevision: 1000);
-        await AcceptAsync(startRevision: 1000);
+        Create(id: 1, startRevision);
+        await AcceptAsync(startRevision);
         Assert.True(await NextAsync() is { WatchId: 1, Created: true });
 
         Task next = _slots.TakeAsync(_ending.Token);
-        Assert.False(next.IsCompleted);
-        _time.Advance(CatchUpSlots.MaxHold);
+        if (startRevision == 1)
+        {
+            Assert.False(next.IsCompleted);
+            _time.Advance(CatchUpSlots.MaxHold);
+        }
+
         await next;
     }
 

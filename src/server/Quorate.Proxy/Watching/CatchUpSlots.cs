@@ -6,7 +6,7 @@ namespace Quorate.Proxy.Watching;
 /// </summary>
 internal sealed class CatchUpSlots(int count, TimeProvider time)
 {
-    /// <summary>A slow client, or a start in the future, may keep its own stream forever. It must not block others.</summary>
+    /// <summary>A slow client may keep its own stream forever. It must not block others.</summary>
     public static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(3);
 
     private readonly SemaphoreSlim _free = new(count);

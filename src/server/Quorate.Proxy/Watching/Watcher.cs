@@ -184,6 +184,12 @@ internal sealed class Watcher
                 {
                     await ConfirmAsync(response).ConfigureAwait(false);
                     asking = AskAsync(reader, caughtUp.Token);
+                    if (request.StartRevision > response.Header.Revision + 1)
+                    {
+                        // It starts in the future, so nobody should wait for it to catch up.
+                        slot.Dispose();
+                    }
+
                     if (request.StartRevision != 0)
                     {
                         // Wait for the first response: only that shows whether the start revision was compacted.
