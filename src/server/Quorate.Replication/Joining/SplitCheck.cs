@@ -35,13 +35,8 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         _needsSecondLook = true;
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(Urls, cancellation, own.IsAlone ? null : s_briefTimeout).ConfigureAwait(false);
-        if (own.IsFreshRestore && failures.Find(each => each.Error is JoinFlagException { NeedsLogin: true }) is { } locked)
-        {
-            // Nobody can have joined this member yet, and empty members ask for no login.
-            throw TwoClusters(own, locked.Endpoint, "a cluster that requires a login");
-        }
-
-        if (await FindRefusalAsync(own, answers, cancellation).ConfigureAwait(false) is { } refusal)
+        if ((await FindRefusalAsync(own, answers, cancellation).ConfigureAwait(false)
+            ?? await FindBehindLoginAsync(own, failures, cancellation).ConfigureAwait(false)) is { } refusal)
         {
             _needsSecondLook = false;
             return await HasLeaderAsync(own, timeout: null, cancellation).ConfigureAwait(false) ? answers : throw refusal;
@@ -63,13 +58,15 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         }
 
         _needsSecondLook = false;
-        (List<MemberListing> answers, _) = await _finder.AskAllAsync(Urls, member.Ending).ConfigureAwait(false);
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
+            await _finder.AskAllAsync(Urls, member.Ending).ConfigureAwait(false);
 
         // The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
-        return own.IsAlone && answers.Find(answer => answer.MemberId == member.Id
+        return own.IsAlone && answers.Find(answer => answer.Sender?.Id == member.Id
             && !answer.Members.Any(each => each.ClientUrls.Intersect(options.ClientUrls).Any())) is { } twin
             ? TwoClusters(own, twin.Endpoint, Describe(twin.ClusterId, history: null))
-            : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false);
+            : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false)
+                ?? await FindBehindLoginAsync(own, own.IsAlone ? [] : failures, member.Ending).ConfigureAwait(false);
     }
 
     private static string Describe(ulong clusterId, History? history) =>
@@ -106,6 +103,23 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         }
 
         return null;
+    }
+
+    /// <summary>Finds another cluster that does not list its members, because this member cannot log in.</summary>
+    private async Task<BootstrapException?> FindBehindLoginAsync(Identity own, List<Outcome<MemberListing>> failures,
+        CancellationToken cancellation)
+    {
+        if (failures.Find(each => each.Error is JoinFlagException { NeedsLogin: true }) is not { } locked)
+        {
+            return null;
+        }
+
+        // Peer ports need no login. A fresh restore has no peers, and the empty members that wait for it ask for none.
+        RemoteCluster?[] peers = await Task.WhenAll(own.View.Voters.Where(voter => voter.Id != own.Id)
+            .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, s_briefTimeout))).ConfigureAwait(false);
+        bool isOther = own.IsFreshRestore || peers.Any(peer => peer is { History.IsRebuilt: true, Report.KnowsLeader: true }
+            && own.DiffersFrom(peer.ClusterId, peer.History));
+        return isOther ? TwoClusters(own, locked.Endpoint, "a cluster that requires a login") : null;
     }
 
     /// <summary>

@@ -146,7 +146,7 @@ internal sealed class CarelessRun : IRun
             {
                 _operator.Restore(host, snapshot);
             }
-            else if (host != source && (!host.IsUp || (host.Id is not null && LineageOf(host) != wanted)))
+            else if (host != source && (wanted is null || LineageOf(host) != wanted))
             {
                 _operator.Empty(host);
             }

@@ -33,6 +33,35 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
+    [Long]
+    public async Task A_restored_member_and_its_old_cluster_do_not_start_beside_each_other_although_they_cannot_log_in()
+    {
+        const string LongTimeout = "--command-timeout=60s";
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], "--bcrypt-cost=4");
+        (ClusterMember restored, ClusterMember old) = (cluster.Members[0], cluster.Members[1]);
+        string snapshot = $"{restored.DataDirectory}.db";
+        await Ctl.To(old).RunAsync("user", "add", "root:secret", LongTimeout);
+        await Ctl.To(old).RunAsync("auth", "enable", LongTimeout);
+        await Ctl.To(old).RunAsync("snapshot", "save", snapshot, "--user=root:secret", "--dial-timeout=60s");
+        await restored.KillAsync();
+        Directory.Delete(restored.DataDirectory, recursive: true);
+        Assert.Equal(0, (await RestoreAsync(snapshot, restored.DataDirectory)).ExitCode);
+        await AssertRefusedAsync(restored);
+
+        await old.KillAsync();
+        restored.Restart();
+        await Ctl.To(restored).UntilAsync(_ => true, "put", "k", "v", "--user=root:secret");
+        await AssertRefusedAsync(old);
+
+        async Task AssertRefusedAsync(ClusterMember starting)
+        {
+            starting.Join(cluster.Members);
+            Assert.Equal(1, await starting.Program!.ExitAsync());
+            Assert.Contains("there are two clusters", starting.Program.Output, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task Etcdutl_snapshot_restore_leaves_no_files_behind_when_it_rejects_its_input()
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
