@@ -72,7 +72,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     private static string Describe(ulong clusterId, History? history) =>
         history is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {history})";
 
-    /// <summary>Whether another voter knows a leader, or may. Without one, this start could revive an abandoned cluster.</summary>
+    /// <summary>Whether another voter knows a leader, or may. If not, this start could revive an abandoned cluster.</summary>
     private async Task<bool> HasLeaderAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
     {
         List<Task<RemoteCluster?>> asked = [.. own.View.Voters.Where(voter => voter.Id != own.Id)
