@@ -44,9 +44,11 @@ public sealed class DistantMembersTests
 
     private static async Task RenewAsync(ClusterMember member, int count)
     {
+        // A response that waits behind another reports the rest of its TTL. The TTLs are further apart than the deadline.
+        const int Step = 100;
         using var connection = new Connection(member);
         LeaseGrantResponse[] granted = await Task.WhenAll(Enumerable.Range(BaseTtl, count)
-            .Select(ttl => connection.Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = ttl }).ResponseAsync));
+            .Select(ttl => connection.Leases.LeaseGrantAsync(new LeaseGrantRequest { TTL = ttl * Step }).ResponseAsync));
         List<(long Id, long Ttl)> expected = [.. granted.Select(lease => (lease.ID, lease.TTL))];
         expected.Insert(count / 2, (Id: 1, Ttl: 0));
 
@@ -58,6 +60,7 @@ public sealed class DistantMembersTests
         }
 
         await stream.RequestStream.CompleteAsync();
-        Assert.Equal(expected, await stream.ResponseStream.ReadAllAsync().Select(each => (each.ID, each.TTL)).ToListAsync());
+        Assert.Equal(expected, await stream.ResponseStream.ReadAllAsync()
+            .Select(each => (each.ID, (each.TTL + Step - 1) / Step * Step)).ToListAsync());
     }
 }
