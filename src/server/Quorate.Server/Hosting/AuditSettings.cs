@@ -1,7 +1,7 @@
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Hosting;
 

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Builder;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Callers;
 using Quorate.Server.Api;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
@@ -10,6 +9,7 @@ using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Peers;
+using Quorate.Server.Recording;
 using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;
 

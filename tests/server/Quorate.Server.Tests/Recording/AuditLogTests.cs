@@ -4,9 +4,9 @@ using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Tests.Recording;
 

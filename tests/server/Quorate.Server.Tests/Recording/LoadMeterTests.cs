@@ -3,7 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol.Observing;
-using Quorate.Server.Api.Recording;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Tests.Recording;
 

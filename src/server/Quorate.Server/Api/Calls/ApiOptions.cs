@@ -1,8 +1,8 @@
 using System.ComponentModel;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Browser;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api;
 

@@ -3,8 +3,8 @@ using Grpc.Core;
 using Quorate.Http.Callers;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Operations;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Calls;
 

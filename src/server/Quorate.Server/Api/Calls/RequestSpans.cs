@@ -3,7 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Callers;
 using Quorate.Protocol;
-using Quorate.Server.Api.Recording;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Calls;
 

@@ -9,10 +9,10 @@ using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Api.Tenants;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
+using Quorate.Server.Recording;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api;

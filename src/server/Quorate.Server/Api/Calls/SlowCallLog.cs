@@ -3,9 +3,9 @@ using Quorate.Http.Callers;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
+using Quorate.Server.Recording;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api.Calls;

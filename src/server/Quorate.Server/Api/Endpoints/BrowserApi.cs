@@ -5,8 +5,8 @@ using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Replication;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Browser;
+using Quorate.Server.Recording;
 using Quorate.WebConsole;
 
 namespace Quorate.Server.Api.Endpoints;

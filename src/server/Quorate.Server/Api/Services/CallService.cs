@@ -2,7 +2,7 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
-using Quorate.Server.Api.Recording;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;
 

@@ -4,8 +4,8 @@ using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Server.Api.Recording;
 using Quorate.Server.Operations;
+using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;
 

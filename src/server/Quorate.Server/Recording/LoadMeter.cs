@@ -4,7 +4,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>Counts a member's load by caller and by prefix, in slices of five seconds. It is thread-safe.</summary>
 internal sealed class LoadMeter(TimeProvider time)

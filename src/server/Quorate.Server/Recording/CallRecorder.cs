@@ -3,7 +3,7 @@ using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Where a member's records go: the load, the recent calls and the audit log. It never waits for I/O, and is thread-safe.

@@ -1,6 +1,6 @@
 using Quorate.Diagnostics.Logging;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// A path as the target of --audit-log. A file is opened anew for each write, so that other programs can rename or delete it. It

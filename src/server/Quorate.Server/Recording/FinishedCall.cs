@@ -2,7 +2,7 @@ using Grpc.Core;
 using Quorate.Fairness;
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// The record of a call; <see cref="CallRecord"/> describes its parts. It refers to no request or response, so it keeps no

@@ -2,7 +2,7 @@ using Quorate.Protocol.Observing;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// The latest records of each kind. Each kind has its own share of memory, so that a flood of puts or refusals displaces no

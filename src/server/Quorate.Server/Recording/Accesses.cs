@@ -6,7 +6,7 @@ using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>Finds the keys that a call has read and written.</summary>
 internal static class Accesses

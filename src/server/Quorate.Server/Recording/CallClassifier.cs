@@ -2,7 +2,7 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>Decides which calls of one method are worth a record.</summary>
 internal sealed class CallClassifier(string method)

@@ -1,6 +1,6 @@
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>The figures of a <see cref="Load"/>, as a value.</summary>
 internal readonly record struct LoadSum(long Calls = 0, long Writes = 0, long Errors = 0, long RequestBytes = 0,

@@ -1,6 +1,6 @@
 using Quorate.Mvcc.Backing;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Sums load by path, and by each ancestor of the path, in bounded memory. It uses lossy counting (Manku and Motwani, 2002): when

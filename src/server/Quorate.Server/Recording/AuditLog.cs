@@ -1,6 +1,6 @@
 using Quorate.Server.Logging;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Writes records as JSON lines on its own thread, so that a stalled output never stalls the member. Records that do not fit into

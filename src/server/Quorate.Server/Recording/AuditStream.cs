@@ -1,6 +1,6 @@
 using Quorate.Diagnostics.Logging;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Standard output or standard error as the target of --audit-log. On Unix, .NET's console streams will not do: they hide a

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>A member's load during some time.</summary>
 internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers, IEnumerable<LoadRow> prefixes)

@@ -5,7 +5,7 @@ using System.Text.Json;
 using System.Text.Unicode;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Collects lines of the audit log. They are printable ASCII, whatever keys and names they have. A JSON writer would check each

@@ -1,4 +1,4 @@
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>Where the audit log goes. Its methods may block for any time.</summary>
 internal interface IAuditOutput : IDisposable

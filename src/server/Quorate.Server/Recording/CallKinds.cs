@@ -1,6 +1,6 @@
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>The reasons to keep a record: a set of <see cref="Kind"/>.</summary>
 [Flags]

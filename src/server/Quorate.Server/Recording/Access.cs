@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>What one operation of a call did to a key or a range.</summary>
 /// <param name="End">As in a request: empty for a single key, and a zero byte for no end.</param>

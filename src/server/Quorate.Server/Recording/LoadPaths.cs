@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Unicode;
 using Quorate.Fairness;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// The paths of the two load trees. A prefix path is the folder of a key. A caller path has three levels: the user, the host,

@@ -4,7 +4,7 @@ using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Tenants;
 
-namespace Quorate.Server.Api.Recording;
+namespace Quorate.Server.Recording;
 
 /// <summary>
 /// Says what a call was about, apart from its keys. Each field is named here, so that no password or value can get into a record.
