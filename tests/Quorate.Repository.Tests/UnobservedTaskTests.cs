@@ -10,7 +10,7 @@ public sealed class UnobservedTaskTests
         "/Supervisor.cs",
 
         // A restore closes the files that it has read ahead and no longer needs.
-        "/BackupHistory.cs",
+        "/BackupSeries.cs",
     ];
 
     [Fact]

@@ -31,8 +31,8 @@ public interface IPeerHandler
     /// <summary>Called when a peer reports that this member was removed from the cluster. The member verifies that.</summary>
     void ReportRemoved();
 
-    /// <summary>The history of this member; null if it has none. The transport refuses peers of another one.</summary>
-    internal History? History => null;
+    /// <summary>The lineage of this member; null if it has none. The transport refuses peers of another one.</summary>
+    internal Lineage? Lineage => null;
 
     /// <summary>Called for a request with this member's cluster id from a server that is not one of its peers.</summary>
     internal void ReportStranger(ulong id, IReadOnlyList<string> urls)

@@ -13,7 +13,7 @@ namespace Quorate.Replication;
 /// What all parts of a running member share: its identity and settings, its view of the cluster, and the queues between its
 /// loops. It refers to none of those parts. Any thread may use it.
 /// </summary>
-internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalHistory history, MemberLog log)
+internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalLineage lineage, MemberLog log)
 {
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile CancellationTokenSource _nextLeader = new();
@@ -59,7 +59,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public ulong ClusterId => Cluster.ClusterId;
 
-    public History? History => history.Current;
+    public Lineage? Lineage => lineage.Current;
 
     public string AdvertisedVersion => EtcdVersion.FullFor(options.CompatVersion);
 

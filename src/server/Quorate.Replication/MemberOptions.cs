@@ -45,10 +45,10 @@ public sealed record MemberOptions
     internal RemoteCluster? Enrolled { get; init; }
 
     /// <summary>
-    /// Gets the member's id, cluster and history when the data directory is open, before anything is sent. Its result replaces
+    /// Gets the member's id, cluster and lineage when the data directory is open, before anything is sent. Its result replaces
     /// <see cref="CompatVersion"/>.
     /// </summary>
-    internal Func<ulong, ClusterView, History?, Task<Version>>? Opened { get; init; }
+    internal Func<ulong, ClusterView, Lineage?, Task<Version>>? Opened { get; init; }
 
     public bool ForceNewCluster { get; init; }
 

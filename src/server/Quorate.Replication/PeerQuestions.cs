@@ -28,7 +28,7 @@ internal static class PeerQuestions
     {
         long start = local.Options.Time.GetTimestamp();
         RemoteCluster? answer = await local.Transport.AskAsync(peer.PeerUrls, cancellation).ConfigureAwait(false);
-        return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.History) == true)
+        return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.Lineage) == true)
         {
             RoundTrip = local.Options.Time.GetElapsedTime(start),
         };

@@ -28,7 +28,7 @@ internal static class BackupListCommand
     }
 
     private static (string Column, string Field, string Json, object Value, string Text)[] Describe(BackupCatalog catalog,
-        BackupHistory history)
+        BackupSeries history)
     {
         BaseFile start = history.Bases[0];
         string first = history.ReadInfo(start) is { } info ? Moments.Text(info.Time) : "";
@@ -54,7 +54,7 @@ internal static class BackupListCommand
         ];
     }
 
-    private static string TimeOfEnd(BackupHistory history)
+    private static string TimeOfEnd(BackupSeries history)
     {
         try
         {

@@ -74,7 +74,7 @@ internal sealed class ChangesCommand(UtlContext context, Terminal terminal)
     private void ReadBackup(BackupCatalog catalog)
     {
         long since = _since.Time?.ToUnixTimeMilliseconds() ?? 0, until = _until.Time?.ToUnixTimeMilliseconds() ?? long.MaxValue;
-        foreach (BackupHistory history in context.Flags.IsSet("history") ? [catalog.Find(context.Flags.Text("history"))]
+        foreach (BackupSeries history in context.Flags.IsSet("history") ? [catalog.Find(context.Flags.Text("history"))]
             : catalog.Restorable)
         {
             // The changes up to the first base cannot be undone.

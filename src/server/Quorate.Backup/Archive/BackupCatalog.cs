@@ -13,29 +13,29 @@ internal sealed class BackupCatalog
         All = [.. store.List(StoredNames.HistoryPrefix).Select(file => (Parts: file.Name.Split('/'), file.Length))
             .Where(file => file.Parts.Length == 2 && FileNames.NumberOfHistory(file.Parts[0]) > 0)
             .GroupBy(file => file.Parts[0])
-            .Select(group => (Name: group.Key, History: new BackupHistory(store, FileNames.NumberOfHistory(group.Key),
+            .Select(group => (Name: group.Key, History: new BackupSeries(store, FileNames.NumberOfHistory(group.Key),
                 group.ToDictionary(file => file.Parts[1], file => file.Length))))
-            .Where(each => each.Name == each.History.Name).Select(each => each.History).OrderBy(history => history.Number)];
-        if (All.Select(history => history.FindLaterFormat()).OfType<string>().FirstOrDefault() is { } unknown)
+            .Where(each => each.Name == each.History.Name).Select(each => each.History).OrderBy(series => series.Number)];
+        if (All.Select(series => series.FindLaterFormat()).OfType<string>().FirstOrDefault() is { } unknown)
         {
             throw new BackupException($"this version cannot read {unknown}, so it might miss the latest state. "
                 + "Use the newer etcdutl that wrote the file, or move the file away if it is not part of the backup");
         }
 
-        Histories = [.. All.Where(history => history.End > 0 || history.LastNumber > 0)];
-        Restorable = [.. Histories.Where(history => history.Bases.Count > 0)];
+        Histories = [.. All.Where(series => series.End > 0 || series.LastNumber > 0)];
+        Restorable = [.. Histories.Where(series => series.Bases.Count > 0)];
     }
 
     public IBackupStore Store { get; }
 
     /// <summary>The oldest first, with those that have expired.</summary>
-    public IReadOnlyList<BackupHistory> All { get; }
+    public IReadOnlyList<BackupSeries> All { get; }
 
     /// <summary>Those that have not expired, the oldest first.</summary>
-    public IReadOnlyList<BackupHistory> Histories { get; }
+    public IReadOnlyList<BackupSeries> Histories { get; }
 
     /// <summary>Those with a base snapshot, the oldest first.</summary>
-    public IReadOnlyList<BackupHistory> Restorable { get; }
+    public IReadOnlyList<BackupSeries> Restorable { get; }
 
     /// <exception cref="BackupException">The store has no backup, or one that this version cannot read in full.</exception>
     public static BackupCatalog Load(IBackupStore store)
@@ -72,72 +72,72 @@ internal sealed class BackupCatalog
         }
     }
 
-    /// <exception cref="BackupException">There is no such history.</exception>
-    public BackupHistory Find(string name) => Restorable.FirstOrDefault(history => history.Name == name)
+    /// <exception cref="BackupException">There is no such series.</exception>
+    public BackupSeries Find(string name) => Restorable.FirstOrDefault(series => series.Name == name)
         ?? throw new BackupException(
             $"the backup has no series {GoText.Quote(name)} to restore. It has:\n{Describe(Restorable)}");
 
     /// <summary>
-    /// Says why a history is not of the cluster that the backup followed before. Null if nothing says so, or if the operator has
+    /// Says why a series is not of the cluster that the backup followed before. Null if nothing says so, or if the operator has
     /// accepted it.
     /// </summary>
-    public string? WhyUnexpected(BackupHistory history)
+    public string? WhyUnexpected(BackupSeries series)
     {
-        if (history.IsAccepted)
+        if (series.IsAccepted)
         {
             return null;
         }
 
-        if (history.LastNumber > 0)
+        if (series.LastNumber > 0)
         {
-            // It holds also in a copy that lacks the earlier history.
-            return history.Head.Unexpected is { Length: > 0 } reason ? reason : null;
+            // It holds also in a copy that lacks the earlier series.
+            return series.Head.Unexpected is { Length: > 0 } reason ? reason : null;
         }
 
         // Old files do not say it.
-        if (Restorable.LastOrDefault(other => other.Number < history.Number) is not { } before)
+        if (Restorable.LastOrDefault(other => other.Number < series.Number) is not { } before)
         {
             return null;
         }
 
-        long first = history.Bases is [var file, ..] ? file.Revision : history.End;
-        return history.Head.ClusterId != before.Head.ClusterId || first <= before.End
+        long first = series.Bases is [var file, ..] ? file.Revision : series.End;
+        return series.Head.ClusterId != before.Head.ClusterId || first <= before.End
             ? $"it is from a different cluster than {before.Name}, or from an older state of it"
             : WhyUnexpected(before);
     }
 
-    /// <summary>Whether the operator has accepted a later history, which can be restored.</summary>
-    public bool IsReplaced(BackupHistory history) => Restorable.Any(later => later.Number > history.Number && later.IsAccepted);
+    /// <summary>Whether the operator has accepted a later series, which can be restored.</summary>
+    public bool IsReplaced(BackupSeries series) => Restorable.Any(later => later.Number > series.Number && later.IsAccepted);
 
-    /// <summary>Records that the newest history replaces those before it. The store must be claimed.</summary>
+    /// <summary>Records that the newest series replaces those before it. The store must be claimed.</summary>
     /// <exception cref="BackupException">It is not the newest one, or cannot be restored yet.</exception>
     public void Accept(string name, TimeProvider time)
     {
-        BackupHistory history = Find(name);
-        if (history != Histories[^1])
+        BackupSeries series = Find(name);
+        if (series != Histories[^1])
         {
             throw new BackupException($"only the newest series, {Histories[^1].Name}, can be accepted");
         }
 
-        if (!history.IsAccepted)
+        if (!series.IsAccepted)
         {
-            if (history.Files.ContainsKey(FileNames.Accepted))
+            if (series.Files.ContainsKey(FileNames.Accepted))
             {
                 Store.Delete($"{name}/{FileNames.Accepted}");
             }
 
             var now = new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), 0);
-            RecordFile.Write(Store, $"{name}/{FileNames.Accepted}", now, new FileHead { ClusterId = history.Head.ClusterId });
+            RecordFile.Write(Store, $"{name}/{FileNames.Accepted}", now, new FileHead { ClusterId = series.Head.ClusterId });
         }
     }
 
     /// <summary>A line for each of some histories, from which an operator can choose.</summary>
-    public string Describe(IEnumerable<BackupHistory> histories) => string.Join('\n', histories.Select(history =>
+    public string Describe(IEnumerable<BackupSeries> histories) => string.Join('\n', histories.Select(series =>
     {
         string end;
         try
         {
-            Position position = history.ReadEnd().Position;
+            Position position = series.ReadEnd().Position;
             end = $"until {Moments.Text(position.CompleteUntil)}"
                 + (position.Sample.HasCount ? $", with {position.Sample.Count} keys at the end" : "");
         }
@@ -146,7 +146,7 @@ internal sealed class BackupCatalog
             end = "its end is damaged";
         }
 
-        return $"  --history {history.Name}: revisions {history.Bases[0].Revision} to {history.End}, {end}"
-            + (WhyUnexpected(history) is null ? "" : " (unexpected)");
+        return $"  --history {series.Name}: revisions {series.Bases[0].Revision} to {series.End}, {end}"
+            + (WhyUnexpected(series) is null ? "" : " (unexpected)");
     })) is { Length: > 0 } lines ? lines : "  no base snapshot yet";
 }

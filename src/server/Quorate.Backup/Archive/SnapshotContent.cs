@@ -48,10 +48,10 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
 
     /// <summary>Copies the database of a base snapshot, and compares its hash.</summary>
     /// <exception cref="DamagedBackupException">The file is missing or damaged.</exception>
-    public static void Copy(BackupHistory history, BaseFile file, Stream target, ShowProgress progress)
+    public static void Copy(BackupSeries series, BaseFile file, Stream target, ShowProgress progress)
     {
-        long size = SizeOf(history, file);
-        using var source = new HashedReader(history.Open(file.Name), history.PathOf(file.Name));
+        long size = SizeOf(series, file);
+        using var source = new HashedReader(series.Open(file.Name), series.PathOf(file.Name));
         var part = new byte[1 << 20];
         while (source.ReadAtLeast(part, part.Length, throwOnEndOfStream: false) is > 0 and int count)
         {
@@ -63,8 +63,8 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
     }
 
     /// <summary>In bytes. Old snapshots are not compressed.</summary>
-    public static long SizeOf(BackupHistory history, BaseFile file) =>
-        history.ReadInfo(file)?.Base.Size is > 0 and long size ? size : history.Files[file.Name];
+    public static long SizeOf(BackupSeries series, BaseFile file) =>
+        series.ReadInfo(file)?.Base.Size is > 0 and long size ? size : series.Files[file.Name];
 
     /// <summary>The revision of the last row. A compaction may have removed later deletions (spec 02 §1).</summary>
     public static long LastRow(BoltReadTransaction transaction) =>

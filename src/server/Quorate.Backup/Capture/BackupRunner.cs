@@ -8,14 +8,14 @@ using Quorate.Protocol;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Keeps a backup: it follows one member after another, continues the newest history as long as that is possible, and begins a
+/// Keeps a backup: it follows one member after another, continues the newest series as long as that is possible, and begins a
 /// new one when it is not.
 /// </summary>
 /// <param name="store">Claimed with <see cref="BackupCatalog.Claim"/>.</param>
 internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunReport report)
 {
     private readonly FailureLog _failures = new(report);
-    private OpenHistory? _open;
+    private OpenSeries? _open;
     private string? _lost;
     private bool _hasConnected;
     private int _refusals;
@@ -41,11 +41,11 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             await Task.WhenAll(writing, following).ConfigureAwait(false);
         }
 
-        if (_open is { HasGrown: true } history)
+        if (_open is { HasGrown: true } series)
         {
             // Only this tells that the newest segments were lost, and not just that the backup ended before them.
-            RecordFile.Write(store, $"{history.Name}/{FileNames.Stopped}-{FileNames.Number(history.Number)}",
-                run.Clock.Now, history.Head);
+            RecordFile.Write(store, $"{series.Name}/{FileNames.Stopped}-{FileNames.Number(series.Number)}",
+                run.Clock.Now, series.Head);
         }
     }
 
@@ -60,7 +60,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             {
                 await FollowAsync(run, member, cancellation).ConfigureAwait(false);
             }
-            catch (HistoryLostException error)
+            catch (SeriesLostException error)
             {
                 // At once, as each moment costs history; but not again and again.
                 _lost = error.Message;
@@ -105,7 +105,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         _hasConnected = true;
 
-        // If the open history cannot be continued, the store decides which one is.
+        // If the open series cannot be continued, the store decides which one is.
         if (_open is not null && _lost is null)
         {
             await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
@@ -121,15 +121,15 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         }
     }
 
-    /// <summary>Opens the newest history. If the cluster does not continue it, begins another and returns null.</summary>
-    private async Task<OpenHistory?> OpenOrBeginAsync(RunContext run, SourceMember source, CancellationToken cancellation)
+    /// <summary>Opens the newest series. If the cluster does not continue it, begins another and returns null.</summary>
+    private async Task<OpenSeries?> OpenOrBeginAsync(RunContext run, SourceMember source, CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
-        BackupHistory? history = catalog.Histories.LastOrDefault();
+        BackupSeries? series = catalog.Histories.LastOrDefault();
         ReportState(catalog);
         Stamp asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        Continuation found = await Continuation.FindAsync(history, source, head, cancellation).ConfigureAwait(false);
+        Continuation found = await Continuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false);
         found = found.Position is not null && _lost is not null ? new Continuation(null, _lost) : found;
         if (found.Position is not { } position)
         {
@@ -138,39 +138,39 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             return null;
         }
 
-        var fileHead = new FileHead { ClusterId = head.ClusterId, Unexpected = catalog.WhyUnexpected(history!) ?? "" };
-        return new OpenHistory(history!, fileHead, position, report);
+        var fileHead = new FileHead { ClusterId = head.ClusterId, Unexpected = catalog.WhyUnexpected(series!) ?? "" };
+        return new OpenSeries(series!, fileHead, position, report);
     }
 
-    /// <summary>Follows the cluster until something fails. Returns only if the cluster does not continue the history.</summary>
-    private async Task ContinueAsync(RunContext run, int member, SourceMember source, OpenHistory history,
+    /// <summary>Follows the cluster until something fails. Returns only if the cluster does not continue the series.</summary>
+    private async Task ContinueAsync(RunContext run, int member, SourceMember source, OpenSeries series,
         CancellationToken cancellation)
     {
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
 
         // The watch is opened before the cluster is compared, so that it breaks if the cluster is replaced afterwards. It begins
         // with the last revision that is here, so that a compaction just there can take no deletion away (spec 02 §1).
-        using WatchReader watch = await source.WatchAsync(history.End.Revision, cancellation).ConfigureAwait(false);
+        using WatchReader watch = await source.WatchAsync(series.End.Revision, cancellation).ConfigureAwait(false);
         Stamp asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        if (await Continuation.FindAsync(history, source, head, cancellation).ConfigureAwait(false) is not { Position: { } end })
+        if (await Continuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false) is not { Position: { } end })
         {
             return;
         }
 
         Stamp now = run.Clock.Now;
-        using var writer = new SegmentWriter(store, history.Head, end, history.Number, now);
-        await using var jobs = new LongJobs(run, member, history, writer, head.Revision);
+        using var writer = new SegmentWriter(store, series.Head, end, series.Number, now);
+        await using var jobs = new LongJobs(run, member, series, writer, head.Revision);
         _failures.Reset();
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),
             ("after-revision", end.Revision), ("current-revision", head.Revision));
         var backlog = new Backlog(now with { Wall = end.CompleteUntil }, head.Revision, options.Tick);
         backlog.Check(asked, head.Revision, end.Revision);
-        await new ChangeFollower(run, source, history, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
+        await new ChangeFollower(run, source, series, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Makes a history that begins where the cluster is now.</summary>
+    /// <summary>Makes a series that begins where the cluster is now.</summary>
     private void Begin(BackupCatalog catalog, Continuation why, ResponseHeader head, long keys, Stamp asked)
     {
         string name = FileNames.OfHistory((catalog.All.LastOrDefault()?.Number ?? 0) + 1);
@@ -204,24 +204,24 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         }
 
         report.IsUnexpected.Set(unexpected is null ? 0 : 1);
-        if (catalog.Restorable is [.., var history])
+        if (catalog.Restorable is [.., var series])
         {
-            Record? end = history.Segments is [.., var last] ? history.TryRead(last.Name, _ => true) : null;
-            report.Revision.Set(history.End);
+            Record? end = series.Segments is [.., var last] ? series.TryRead(last.Name, _ => true) : null;
+            report.Revision.Set(series.End);
             report.SavedAt.Set((end?.Position?.CompleteUntil ?? end?.Time ?? 0) / 1e3);
-            report.BaseRevision.Set(history.Bases[^1].Revision);
-            report.BaseAt.Set((history.ReadInfo(history.Bases[^1])?.Time ?? 0) / 1e3);
+            report.BaseRevision.Set(series.Bases[^1].Revision);
+            report.BaseAt.Set((series.ReadInfo(series.Bases[^1])?.Time ?? 0) / 1e3);
         }
     }
 
-    /// <summary>Earlier releases kept unfinished files within a history.</summary>
+    /// <summary>Earlier releases kept unfinished files within a series.</summary>
     private void DeleteLeftovers(BackupCatalog catalog)
     {
-        foreach (BackupHistory history in catalog.All)
+        foreach (BackupSeries series in catalog.All)
         {
-            foreach (string name in history.Files.Keys.Where(name => name is "base.part" or "info.part" or "changes.part"))
+            foreach (string name in series.Files.Keys.Where(name => name is "base.part" or "info.part" or "changes.part"))
             {
-                store.Delete($"{history.Name}/{name}");
+                store.Delete($"{series.Name}/{name}");
             }
         }
     }

@@ -6,8 +6,8 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Follows one member, and appends what it tells to a history, until something fails or it is cancelled.</summary>
-internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHistory history, SegmentWriter writer,
+/// <summary>Follows one member, and appends what it tells to a series, until something fails or it is cancelled.</summary>
+internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
     LongJobs jobs, Backlog backlog)
 {
     /// <summary>A quiet cluster gets a segment after so many intervals, which says that it has been followed.</summary>
@@ -26,8 +26,8 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHi
     private long _savedAt;
     private long _savedComplete = writer.Position.CompleteUntil;
 
-    /// <param name="watch">Of all keys, from a revision that the history has.</param>
-    /// <exception cref="HistoryLostException">The history cannot be continued.</exception>
+    /// <param name="watch">Of all keys, from a revision that the series has.</param>
+    /// <exception cref="SeriesLostException">The series cannot be continued.</exception>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
     /// <exception cref="IOException">A temporary file cannot be written.</exception>
     public async Task RunAsync(WatchReader watch, CancellationToken cancellation)
@@ -93,7 +93,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHi
         if (response.Canceled)
         {
             throw response.CompactRevision != 0 || EtcdErrors.KindOf(response.CancelReason) == EtcdErrorKind.Compacted
-                ? new HistoryLostException($"the cluster has compacted what comes after revision {writer.Revision}")
+                ? new SeriesLostException($"the cluster has compacted what comes after revision {writer.Revision}")
                 : new EtcdException(StatusCode.Cancelled, response.CancelReason);
         }
 
@@ -139,7 +139,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHi
 
         jobs.StartIfDue(_metadata.Administration);
         run.Retention.StartIfDue();
-        run.Report.ShowRevision(writer.Revision, history.Saved);
+        run.Report.ShowRevision(writer.Revision, series.Saved);
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
     }
 
@@ -173,9 +173,9 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenHi
     {
         _metadata.EndSegment();
         writer.Position.CompleteUntil = backlog.Complete.Wall;
-        writer.Position.Base = history.NewestBase?.File.Name ?? writer.Position.Base;
+        writer.Position.Base = series.NewestBase?.File.Name ?? writer.Position.Base;
         Stamp now = run.Clock.Now;
-        run.Queue.Add(history, writer.Close(now));
+        run.Queue.Add(series, writer.Close(now));
         (_savedAt, _savedComplete) = (now.Steady, backlog.Complete.Wall);
     }
 }

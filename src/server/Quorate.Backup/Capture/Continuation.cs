@@ -4,10 +4,10 @@ using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Says whether a cluster continues the newest history of a backup.</summary>
+/// <summary>Says whether a cluster continues the newest series of a backup.</summary>
 /// <param name="Position">Where it continues; null if it does not.</param>
 /// <param name="Reason">Why it does not.</param>
-/// <param name="IsUnexpected">Whether the cluster contradicts the history. Otherwise the two just cannot be joined.</param>
+/// <param name="IsUnexpected">Whether the cluster contradicts the series. Otherwise the two just cannot be joined.</param>
 internal sealed record Continuation(Position? Position, string Reason = "", bool IsUnexpected = false)
 {
     private const string Restored = "it was restored from an older state, or has lost its data";
@@ -17,15 +17,15 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
 
     /// <param name="head">Where the cluster is.</param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
-    public static Task<Continuation> FindAsync(BackupHistory? history, SourceMember source, ResponseHeader head,
-        CancellationToken cancellation) => history is null
+    public static Task<Continuation> FindAsync(BackupSeries? series, SourceMember source, ResponseHeader head,
+        CancellationToken cancellation) => series is null
         ? Task.FromResult(new Continuation(null, "there is no backup yet"))
-        : FindAsync(history.Head.ClusterId, history.End, () => ReadEnd(history), source, head, cancellation);
+        : FindAsync(series.Head.ClusterId, series.End, () => ReadEnd(series), source, head, cancellation);
 
     /// <summary>Does the same without reading the store.</summary>
-    public static Task<Continuation> FindAsync(OpenHistory history, SourceMember source, ResponseHeader head,
+    public static Task<Continuation> FindAsync(OpenSeries series, SourceMember source, ResponseHeader head,
         CancellationToken cancellation) =>
-        FindAsync(history.Head.ClusterId, history.End.Revision, history.End.Clone, source, head, cancellation);
+        FindAsync(series.Head.ClusterId, series.End.Revision, series.End.Clone, source, head, cancellation);
 
     private static async Task<Continuation> FindAsync(ulong cluster, long end, Func<Position> readEnd, SourceMember source,
         ResponseHeader head, CancellationToken cancellation)
@@ -79,20 +79,20 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
 
     private static Continuation Unexpected(string reason) => new(null, reason, IsUnexpected: true);
 
-    private static Position ReadEnd(BackupHistory history)
+    private static Position ReadEnd(BackupSeries series)
     {
-        Position position = history.MissingEnd is { } missing
-            ? throw new DamagedBackupException(history.Path, missing)
-            : history.ReadEnd().Position;
-        if (history.Bases is [.., var newest])
+        Position position = series.MissingEnd is { } missing
+            ? throw new DamagedBackupException(series.Path, missing)
+            : series.ReadEnd().Position;
+        if (series.Bases is [.., var newest])
         {
             position.Base = newest.Name;
-            if (history.LastNumber == 0 && position.Sample.Keys.Count == 0 && newest.Revision == position.Revision)
+            if (series.LastNumber == 0 && position.Sample.Keys.Count == 0 && newest.Revision == position.Revision)
             {
                 // Old files have no sample, and these have no change from which to make one.
-                using var file = ScratchFile.Create(history.Store, SnapshotContent.SizeOf(history, newest));
-                SnapshotContent.Copy(history, newest, file.Stream, (_, _, _) => { });
-                position.Sample = SnapshotContent.Read(file, history.PathOf(newest.Name)).Sample;
+                using var file = ScratchFile.Create(series.Store, SnapshotContent.SizeOf(series, newest));
+                SnapshotContent.Copy(series, newest, file.Stream, (_, _, _) => { });
+                position.Sample = SnapshotContent.Read(file, series.PathOf(newest.Name)).Sample;
             }
         }
 

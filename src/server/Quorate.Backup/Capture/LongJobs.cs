@@ -14,7 +14,7 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 /// <param name="member">The index of the endpoint that is followed. After a failure the others are asked too.</param>
 /// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
-internal sealed class LongJobs(RunContext run, int member, OpenHistory history, SegmentWriter writer, long first)
+internal sealed class LongJobs(RunContext run, int member, OpenSeries series, SegmentWriter writer, long first)
     : IAsyncDisposable
 {
     private const long HashInterval = 3_600_000;
@@ -32,7 +32,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
     private long _hashDue;
     private long _hashed;
 
-    private bool HasBase => history.NewestBase is not null;
+    private bool HasBase => series.NewestBase is not null;
 
     /// <summary>The job; null if there is none, or if its snapshot waits for changes.</summary>
     public Task? Awaited => _job is { IsCompleted: false } || HasResult ? _job : null;
@@ -109,7 +109,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
     public void StartSavingBase()
     {
         SnapshotDownload snapshot = _job!.GetAwaiter().GetResult().NewBase!;
-        var file = new BaseFile(snapshot.Content.Revision, history.Number);
+        var file = new BaseFile(snapshot.Content.Revision, series.Number);
         Task changes = run.Queue.Drained;
         Run(run.Bases, run.Store.Location, () => SaveBaseAsync(snapshot, file, changes));
     }
@@ -123,8 +123,8 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
     }
 
     /// <summary>The steady clock misses the time between two runs, and the host's clock may have been set.</summary>
-    private bool IsBaseDue(Stamp now) => history.NewestBase is not { Begun: { } last } newest
-        || run.Retention.HasFoundDamaged(history.Name, newest.File) || last.Wall - now.Wall > Future
+    private bool IsBaseDue(Stamp now) => series.NewestBase is not { Begun: { } last } newest
+        || run.Retention.HasFoundDamaged(series.Name, newest.File) || last.Wall - now.Wall > Future
         || Math.Max(now.Wall - last.Wall, now.Steady - last.Steady) >= run.Options.BaseInterval.TotalMilliseconds;
 
     private void Start(JobPace pace, Func<SourceMember, long, Task<Result>> job)
@@ -137,7 +137,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
             await using var patient = new SourceMember(options with { CallTimeout = s_longestCall });
 
             // After this read the member has all changes that the backup has.
-            return (await source.ReadHeadAsync(_ended.Token).ConfigureAwait(false)).ClusterId == history.Head.ClusterId
+            return (await source.ReadHeadAsync(_ended.Token).ConfigureAwait(false)).ClusterId == series.Head.ClusterId
                 && await source.HasAsync(sample, revision, _ended.Token).ConfigureAwait(false)
                 ? await job(pace == run.Hashes ? patient : source, revision).ConfigureAwait(false)
                 : throw new IOException("this member's keys differ from those of the followed member");
@@ -179,7 +179,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
             ("endpoint", source.Endpoint));
         SnapshotDownload snapshot = await SnapshotDownload.RunAsync(source, run.Store, run.Clock, run.Report.ShowSnapshot,
             _ended.Token).ConfigureAwait(false);
-        long start = history.Start, revision = snapshot.Content.Revision;
+        long start = series.Start, revision = snapshot.Content.Revision;
         using SnapshotDownload? needless = isBase && revision >= start ? null : snapshot;
         return revision < start
             ? throw new IOException($"the snapshot has revision {revision}, and the changes begin after {start}")
@@ -210,7 +210,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
         using SnapshotDownload owned = snapshot;
         await changes.WaitAsync(_ended.Token).ConfigureAwait(false);
         long saved = run.Clock.Now.Steady;
-        using NewFile target = run.Store.Create($"{history.Name}/{file.Name}");
+        using NewFile target = run.Store.Create($"{series.Name}/{file.Name}");
         snapshot.CopyTo(target, run.Report.ShowSnapshot, _ended.Token);
         long size = snapshot.File.Stream.Length;
         var info = new BaseSnapshot
@@ -220,12 +220,12 @@ internal sealed class LongJobs(RunContext run, int member, OpenHistory history, 
             Size = size,
             Saved = saved,
         };
-        RecordFile.Write(run.Store, $"{history.Name}/{file.InfoName}", snapshot.Begun,
+        RecordFile.Write(run.Store, $"{series.Name}/{file.InfoName}", snapshot.Begun,
             new FileHead(writer.Head) { After = file.Revision }, new Record { Base = info });
         target.Complete();
-        history.NoteSaved(file, snapshot.Begun);
+        series.NoteSaved(file, snapshot.Begun);
         run.Report.Info("saved base snapshot", ("revision", file.Revision), ("size", GoText.Size(size)),
-            ("path", run.Store.PathOf($"{history.Name}/{file.Name}")));
+            ("path", run.Store.PathOf($"{series.Name}/{file.Name}")));
         return new Result();
     }
 

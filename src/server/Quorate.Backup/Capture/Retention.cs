@@ -8,8 +8,8 @@ namespace Quorate.Backup.Capture;
 
 /// <summary>
 /// Removes what is not needed to restore any moment of the recent past. Ages are those of the steady clock, so neither a wrong
-/// clock nor a backup that stood still can make anything expire early. The last base snapshot of a history and all that follows
-/// it stay until the operator has accepted a later history. Nothing expires or is deleted before the base snapshot that takes
+/// clock nor a backup that stood still can make anything expire early. The last base snapshot of a series and all that follows
+/// it stay until the operator has accepted a later series. Nothing expires or is deleted before the base snapshot that takes
 /// its place has been read back intact.
 /// </summary>
 /// <param name="keep">How far back every moment can be restored; null for without end.</param>
@@ -47,38 +47,38 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
     }
 
-    public bool HasFoundDamaged(string history, BaseFile file) => _damaged.ContainsKey((history, file));
+    public bool HasFoundDamaged(string series, BaseFile file) => _damaged.ContainsKey((series, file));
 
     /// <param name="needsRoom">Whether expired files are deleted at once.</param>
     public void Apply(bool needsRoom = false)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
         long now = clock.Now.Steady;
-        foreach (BackupHistory history in catalog.All)
+        foreach (BackupSeries series in catalog.All)
         {
-            foreach (Expiry due in history.Expiries
+            foreach (Expiry due in series.Expiries
                 .Where(expiry => needsRoom || now - expiry.Steady >= Grace).TakeLast(1))
             {
-                if (IsSafe(catalog, history, due))
+                if (IsSafe(catalog, series, due))
                 {
-                    Delete(history, due);
+                    Delete(series, due);
                 }
                 else
                 {
                     // Without the mark, the earlier files are part of the backup again.
-                    store.Delete($"{history.Name}/{due.Name}");
+                    store.Delete($"{series.Name}/{due.Name}");
                 }
             }
         }
 
-        foreach (BackupHistory history in catalog.Histories)
+        foreach (BackupSeries series in catalog.Histories)
         {
-            foreach (Expiry expiry in FindFirstToKeep(catalog, history, now - _keep).Select(first => new Expiry(first, now))
-                .TakeWhile(each => history.Current.Any(each.Covers)).Where(each => IsSafe(catalog, history, each)).Take(1))
+            foreach (Expiry expiry in FindFirstToKeep(catalog, series, now - _keep).Select(first => new Expiry(first, now))
+                .TakeWhile(each => series.Current.Any(each.Covers)).Where(each => IsSafe(catalog, series, each)).Take(1))
             {
                 // The check may have taken long, and the grace period begins only now.
                 Stamp marked = clock.Now;
-                Expire(history, expiry with { Steady = marked.Steady }, marked, needsRoom);
+                Expire(series, expiry with { Steady = marked.Steady }, marked, needsRoom);
             }
         }
     }
@@ -89,22 +89,22 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         await _running.ConfigureAwait(false);
     }
 
-    /// <summary>The choices, the best first: nothing if the whole history may go, then the bases saved before a limit.</summary>
-    private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupHistory history, long limit)
+    /// <summary>The choices, the best first: nothing if the whole series may go, then the bases saved before a limit.</summary>
+    private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
     {
-        bool isReplaced = catalog.IsReplaced(history);
-        bool mayBeUseless = history.Bases.Count == 0 && history != catalog.Histories[^1];
-        if ((isReplaced || mayBeUseless) && history.Segments is [.., var last] && history.TryRead(last.Name, _ => true) is { } end
+        bool isReplaced = catalog.IsReplaced(series);
+        bool mayBeUseless = series.Bases.Count == 0 && series != catalog.Histories[^1];
+        if ((isReplaced || mayBeUseless) && series.Segments is [.., var last] && series.TryRead(last.Name, _ => true) is { } end
             && Stamp.Of(end).Steady < limit && (isReplaced || end.Position?.Base == ""))
         {
             yield return Expiry.Nothing;
         }
 
         // A base that version 0.2.0 took after a rollback has no number, so segments that expired before it would seem lost.
-        long numbered = history.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
-        foreach (BaseFile file in history.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
+        long numbered = series.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
+        foreach (BaseFile file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
         {
-            if (history.ReadInfo(file) is { } info && Math.Max(Stamp.Of(info).Steady, info.Base.Saved) <= limit)
+            if (series.ReadInfo(file) is { } info && Math.Max(Stamp.Of(info).Steady, info.Base.Saved) <= limit)
             {
                 yield return file;
             }
@@ -133,42 +133,42 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     }
 
     /// <summary>Whether an expiry removes no base snapshot, or an intact one takes their place.</summary>
-    private bool IsSafe(BackupCatalog catalog, BackupHistory history, Expiry expiry)
+    private bool IsSafe(BackupCatalog catalog, BackupSeries series, Expiry expiry)
     {
-        if (!history.Files.Keys.Any(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal)
+        if (!series.Files.Keys.Any(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal)
             && expiry.Covers(name)))
         {
             return true;
         }
 
-        return expiry.First != Expiry.Nothing ? IsIntact(history, expiry.First) : catalog.Restorable
-            .Where(later => later.Number > history.Number && catalog.WhyUnexpected(later) is null && !catalog.IsReplaced(later))
+        return expiry.First != Expiry.Nothing ? IsIntact(series, expiry.First) : catalog.Restorable
+            .Where(later => later.Number > series.Number && catalog.WhyUnexpected(later) is null && !catalog.IsReplaced(later))
             .Any(later => later.Bases.Reverse().Any(file => IsIntact(later, file)));
     }
 
     /// <exception cref="OperationCanceledException">The backup is ending.</exception>
-    private bool IsIntact(BackupHistory history, BaseFile file)
+    private bool IsIntact(BackupSeries series, BaseFile file)
     {
-        if (HasFoundDamaged(history.Name, file))
+        if (HasFoundDamaged(series.Name, file))
         {
             return false;
         }
 
         // A store that refuses deletions, or is full, must not cause a download at every attempt.
-        if (_intactAt.TryGetValue((history.Name, file), out long last) && clock.Now.Steady - last < Grace)
+        if (_intactAt.TryGetValue((series.Name, file), out long last) && clock.Now.Steady - last < Grace)
         {
             return true;
         }
 
         try
         {
-            using var content = new HashedReader(history.Open(file.Name), history.PathOf(file.Name));
+            using var content = new HashedReader(series.Open(file.Name), series.PathOf(file.Name));
             var part = new byte[1 << 16];
             while (!_isEnded)
             {
                 if (content.Read(part) == 0)
                 {
-                    _intactAt[(history.Name, file)] = clock.Now.Steady;
+                    _intactAt[(series.Name, file)] = clock.Now.Steady;
                     return true;
                 }
             }
@@ -177,14 +177,14 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
         catch (DamagedBackupException error)
         {
-            _damaged[(history.Name, file)] = true;
+            _damaged[(series.Name, file)] = true;
             report.Failures.With("disk").Add();
             report.Warn("a base snapshot is damaged, so the files before it are kept", ("error", error.Message));
             return false;
         }
     }
 
-    private void Expire(BackupHistory history, Expiry expiry, Stamp now, bool needsRoom)
+    private void Expire(BackupSeries series, Expiry expiry, Stamp now, bool needsRoom)
     {
         try
         {
@@ -193,25 +193,25 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         catch (IOException) when (needsRoom)
         {
             // A full disk has no room for the mark.
-            Delete(history, expiry);
+            Delete(series, expiry);
             Mark();
         }
 
-        void Mark() => RecordFile.Write(store, $"{history.Name}/{expiry.Name}", now, new FileHead(history.Head));
+        void Mark() => RecordFile.Write(store, $"{series.Name}/{expiry.Name}", now, new FileHead(series.Head));
     }
 
     /// <summary>The names of bases come first, so that no base stays without its changes.</summary>
-    private void Delete(BackupHistory history, Expiry expiry)
+    private void Delete(BackupSeries series, Expiry expiry)
     {
-        string[] names = [.. history.Files.Keys.Where(expiry.Covers).Order(StringComparer.Ordinal)];
+        string[] names = [.. series.Files.Keys.Where(expiry.Covers).Order(StringComparer.Ordinal)];
         foreach (string name in names.TakeWhile(_ => !_isEnded))
         {
-            store.Delete($"{history.Name}/{name}");
+            store.Delete($"{series.Name}/{name}");
         }
 
         if (names.Length > 0 && !_isEnded)
         {
-            report.Info("removed old backup", ("path", history.Path), ("files", names.Length));
+            report.Info("removed old backup", ("path", series.Path), ("files", names.Length));
         }
     }
 }

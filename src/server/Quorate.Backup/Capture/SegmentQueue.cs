@@ -22,10 +22,10 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
     /// <summary>Completes when all segments that were added so far are durable.</summary>
     public Task Drained { get; private set; } = Task.CompletedTask;
 
-    public void Add(OpenHistory history, ClosedSegment segment)
+    public void Add(OpenSeries series, ClosedSegment segment)
     {
-        var entry = new Entry(history, segment, options.Time.GetTimestamp());
-        history.NoteQueued(segment);
+        var entry = new Entry(series, segment, options.Time.GetTimestamp());
+        series.NoteQueued(segment);
         Count(segment.Size);
         Drained = entry.Saved.Task;
         _entries.Writer.TryWrite(entry);
@@ -81,7 +81,7 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
         }
     }
 
-    private async Task WriteAsync(string history, ClosedSegment segment)
+    private async Task WriteAsync(string series, ClosedSegment segment)
     {
         var failures = new FailureLog(report);
         for (TimeSpan pause = TimeSpan.Zero; ;)
@@ -92,7 +92,7 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
             bool IsLast() => wasCompleted || (_completed.Task.IsCompleted && options.Time.GetElapsedTime(began) > s_patience);
             try
             {
-                segment.Write(store, history, isRetry: pause > TimeSpan.Zero);
+                segment.Write(store, series, isRetry: pause > TimeSpan.Zero);
                 return;
             }
             catch (Exception error) when (!IsLast() && error is IOException or UnauthorizedAccessException)
@@ -114,7 +114,7 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
         }
     }
 
-    private sealed record Entry(OpenHistory History, ClosedSegment Segment, long QueuedAt)
+    private sealed record Entry(OpenSeries History, ClosedSegment Segment, long QueuedAt)
     {
         public TaskCompletionSource Saved { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }

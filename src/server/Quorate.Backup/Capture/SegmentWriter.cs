@@ -56,7 +56,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// <param name="events">None of a revision before; at least one.</param>
     /// <param name="isWhole">True if no more changes of the last event's revision follow.</param>
     /// <param name="notBefore">When the changes were made at the earliest, if they come late; else 0.</param>
-    /// <exception cref="HistoryLostException">A revision is missing.</exception>
+    /// <exception cref="SeriesLostException">A revision is missing.</exception>
     public void Add(ArraySegment<Event> events, bool isWhole, Stamp now, long notBefore)
     {
         long last = events[^1].Kv.ModRevision;
@@ -130,7 +130,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         {
             if (change.Kv.ModRevision != at && change.Kv.ModRevision != at + 1)
             {
-                throw new HistoryLostException($"the cluster sent revision {change.Kv.ModRevision} after {at}");
+                throw new SeriesLostException($"the cluster sent revision {change.Kv.ModRevision} after {at}");
             }
 
             at = change.Kv.ModRevision;

@@ -18,12 +18,12 @@ internal sealed class Survivors
                 + string.Join('\n', reports.Select(report => $"  {report.Path}: cluster {report.ClusterId:x}")));
         }
 
-        if (reports.Any(one => reports.Any(other => History.Differ(one.History, other.History))))
+        if (reports.Any(one => reports.Any(other => Lineage.Differ(one.Lineage, other.Lineage))))
         {
             throw new BackupException("the directories come from different bootstraps, restores or recoveries, "
                 + "and would each become a cluster of their own. Choose one cluster lineage, and name only its directories:\n"
                 + string.Join('\n', reports.Select(report =>
-                    $"  {report.Path}: history {report.History?.ToString() ?? "unknown"}")));
+                    $"  {report.Path}: history {report.Lineage?.ToString() ?? "unknown"}")));
         }
 
         // By the rule of elections, the first one has every acknowledged entry which any of them has.

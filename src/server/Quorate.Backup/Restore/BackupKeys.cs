@@ -23,11 +23,11 @@ internal static class BackupKeys
         ShowProgress? progress = null, long maxBytes = 48 << 20)
     {
         progress ??= (_, _, _) => { };
-        BackupHistory history = point.History;
-        using var file = ScratchFile.Create(history.Store, SnapshotContent.SizeOf(history, BaseChoice.Candidates(point).First()));
+        BackupSeries series = point.History;
+        using var file = ScratchFile.Create(series.Store, SnapshotContent.SizeOf(series, BaseChoice.Candidates(point).First()));
         BaseFile start = BaseChoice.Copy(point, null, file.Stream, [], progress);
         using Backend backend = Backend.Open(file.Files, file.Path, new BoltOptions { UnsafeNoSync = true });
-        ChangeReplay.Run(history, start, point.Revision, keptFrom: point.Revision, backend, null, progress);
+        ChangeReplay.Run(series, start, point.Revision, keptFrom: point.Revision, backend, null, progress);
         using BoltReadTransaction transaction = backend.BeginCopy();
         BoltBucket rows = transaction.Bucket(Buckets.Key)!;
         var range = new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray());

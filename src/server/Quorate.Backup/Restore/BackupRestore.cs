@@ -35,26 +35,26 @@ internal static class BackupRestore
     public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, int members,
         TimeProvider time, long leaseSeconds = DefaultLeaseSeconds)
     {
-        BackupHistory history = point.History;
+        BackupSeries series = point.History;
         var plan = new RestorePlan
         {
-            History = history.Number,
+            History = series.Number,
             Revision = point.Revision,
             Steady = point.Steady,
-            LastSegment = history.LastNumber,
+            LastSegment = series.LastNumber,
             RaisedRevision = keepsRevision ? 0 : Raise(catalog.Histories),
             Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, time.GetUtcNow()),
             LeaseSeconds = leaseSeconds,
         };
 
-        // The later history may be that of the members which were restored a minute ago.
+        // The later series may be that of the members which were restored a minute ago.
         if (!keepsRevision && members > 1
-            && plan.RaisedRevision != Raise(catalog.Histories.Where(each => each.Number <= history.Number)))
+            && plan.RaisedRevision != Raise(catalog.Histories.Where(each => each.Number <= series.Number)))
         {
-            throw new BackupException($"the backup has followed a restored cluster since {history.Name}, so this member "
+            throw new BackupException($"the backup has followed a restored cluster since {series.Name}, so this member "
                 + "might get another revision than the others.\nIf other members of the new cluster were restored already, use "
                 + "the --point that the first of them printed.\nIf this is the first, restore each member with "
-                + $"--point {RestoreToken.Of(plan, history)}{string.Concat(point.Notes.Select(note => $"\n{note}"))}");
+                + $"--point {RestoreToken.Of(plan, series)}{string.Concat(point.Notes.Select(note => $"\n{note}"))}");
         }
 
         return plan;
@@ -66,9 +66,9 @@ internal static class BackupRestore
     public static Result Run(BackupCatalog catalog, RestorePlan plan, RestoreTarget target, NewCluster cluster,
         ShowProgress progress)
     {
-        BackupHistory history = catalog.Find(FileNames.OfHistory(plan.History)).Until(plan.LastSegment);
+        BackupSeries series = catalog.Find(FileNames.OfHistory(plan.History)).Until(plan.LastSegment);
         BaseFile? chosen = plan.BaseRevision == 0 ? null : new BaseFile(plan.BaseRevision, plan.BaseSegment);
-        var point = new RestorePoint(history, plan.Revision, plan.Steady, []);
+        var point = new RestorePoint(series, plan.Revision, plan.Steady, []);
         string path = $"{target.SnapshotDirectory}/db";
         LocalFileSystem.Instance.CreateDurableDirectory(target.SnapshotDirectory);
         var notes = new List<string>();
@@ -78,7 +78,7 @@ internal static class BackupRestore
             start = BaseChoice.Copy(point, chosen, file, notes, progress);
         }
 
-        var metadata = new MetadataReplay(point, history.ReadInfo(start));
+        var metadata = new MetadataReplay(point, series.ReadInfo(start));
         long? time;
         long lastRow;
 
@@ -87,7 +87,7 @@ internal static class BackupRestore
         using (Backend backend = Backend.Open(LocalFileSystem.Instance, path, new BoltOptions { UnsafeNoSync = true }))
         {
             // All revisions before a raised one count as compacted.
-            time = ChangeReplay.Run(history, start, plan.Revision, plan.RaisedRevision, backend, metadata, progress).Time;
+            time = ChangeReplay.Run(series, start, plan.Revision, plan.RaisedRevision, backend, metadata, progress).Time;
             notes.AddRange(metadata.Write(backend, plan.LeaseSeconds));
             if (backend.ReadAll(Buckets.Alarm).Count > 0)
             {
@@ -118,12 +118,12 @@ internal static class BackupRestore
         target.Complete();
         progress("");
         string token =
-            RestoreToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, history);
+            RestoreToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);
         return new Result(start.Revision, time, token, notes, metadata.AreAccountsUncertain, metadata.GuessedLeases);
     }
 
-    private static long Raise(IEnumerable<BackupHistory> histories) =>
-        ((histories.Max(history => history.End) / RevisionStep) + 2) * RevisionStep;
+    private static long Raise(IEnumerable<BackupSeries> histories) =>
+        ((histories.Max(series => series.End) / RevisionStep) + 2) * RevisionStep;
 
     /// <param name="BaseRevision">The revision of the base snapshot that was used.</param>
     /// <param name="Time">When the backup received the revision; null if it came as part of the snapshot.</param>

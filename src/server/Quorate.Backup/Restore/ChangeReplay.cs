@@ -35,24 +35,24 @@ internal sealed class ChangeReplay
     /// <param name="keptFrom">The first revision whose rows are all kept; 0 to delete nothing.</param>
     /// <param name="metadata">Gets the other records; null if only keys matter.</param>
     /// <exception cref="DamagedBackupException">The changes cannot be read, or one is missing.</exception>
-    public static ChangeReplay Run(BackupHistory history, BaseFile start, long to, long keptFrom, Backend backend,
+    public static ChangeReplay Run(BackupSeries series, BaseFile start, long to, long keptFrom, Backend backend,
         MetadataReplay? metadata, ShowProgress progress)
     {
         var replay = new ChangeReplay(backend, start.Revision, to, keptFrom);
-        Segment[] segments = [.. history.Segments.Where(segment => segment.Through > start.Revision
+        Segment[] segments = [.. series.Segments.Where(segment => segment.Through > start.Revision
             || (metadata is not null && segment.Through == start.Revision && segment.Number >= start.Number))];
-        long total = segments.Where(segment => segment.After < to).Sum(segment => history.Files[segment.Name]), done = 0;
+        long total = segments.Where(segment => segment.After < to).Sum(segment => series.Files[segment.Name]), done = 0;
 
         // After a rollback, an old base can follow numbered segments, and an old segment can overlap those that have the users.
         int previous = start.Number > 0 ? start.Number
-            : history.Segments.LastOrDefault(segment => !segment.IsOld && segment.Through < start.Revision).Number;
+            : series.Segments.LastOrDefault(segment => !segment.IsOld && segment.Through < start.Revision).Number;
         int needed = segments.LastOrDefault(segment => !segment.IsOld && segment.After <= to).Number;
-        foreach ((Segment segment, IEnumerable<Record> records) in history.Read(segments))
+        foreach ((Segment segment, IEnumerable<Record> records) in series.Read(segments))
         {
             if (replay._revision < to && segment.Through > replay._revision)
             {
-                replay.Add(history, segment, records, metadata);
-                progress("adding the later changes", done += history.Files[segment.Name], total);
+                replay.Add(series, segment, records, metadata);
+                progress("adding the later changes", done += series.Files[segment.Name], total);
             }
             else
             {
@@ -61,7 +61,7 @@ internal sealed class ChangeReplay
 
             if (segment.Number > previous + 1)
             {
-                metadata?.NoteLoss($"the segments before {history.PathOf(segment.Name)} are missing");
+                metadata?.NoteLoss($"the segments before {series.PathOf(segment.Name)} are missing");
             }
 
             previous = Math.Max(previous, segment.Number);
@@ -72,26 +72,26 @@ internal sealed class ChangeReplay
         }
 
         backend.Commit();
-        return replay._revision == to ? replay : throw Missing(history, replay._revision);
+        return replay._revision == to ? replay : throw Missing(series, replay._revision);
     }
 
-    private static DamagedBackupException Missing(BackupHistory history, long revision) =>
-        Explain(history.Path, $"revision {revision + 1} is missing", history, revision);
+    private static DamagedBackupException Missing(BackupSeries series, long revision) =>
+        Explain(series.Path, $"revision {revision + 1} is missing", series, revision);
 
-    private static DamagedBackupException Explain(string path, string reason, BackupHistory history, long reached) =>
-        new(path, $"{reason}. With --revision, {reached} can be restored" + string.Concat(history.Bases
+    private static DamagedBackupException Explain(string path, string reason, BackupSeries series, long reached) =>
+        new(path, $"{reason}. With --revision, {reached} can be restored" + string.Concat(series.Bases
             .Where(file => file.Revision > reached).Take(1)
             .Select(file => $", and so can the base snapshot of {file.Revision}")));
 
-    private void Add(BackupHistory history, Segment segment, IEnumerable<Record> records, MetadataReplay? metadata)
+    private void Add(BackupSeries series, Segment segment, IEnumerable<Record> records, MetadataReplay? metadata)
     {
         long before = _revision;
         if (segment.After > before)
         {
-            throw Missing(history, before);
+            throw Missing(series, before);
         }
 
-        string path = history.PathOf(segment.Name);
+        string path = series.PathOf(segment.Name);
         try
         {
             foreach (Record record in records)
@@ -111,7 +111,7 @@ internal sealed class ChangeReplay
         }
         catch (DamagedBackupException error)
         {
-            throw Explain(error.Path, error.Reason, history, before);
+            throw Explain(error.Path, error.Reason, series, before);
         }
     }
 

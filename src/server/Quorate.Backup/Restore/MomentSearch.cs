@@ -9,35 +9,35 @@ internal static class MomentSearch
 {
     /// <param name="time">In milliseconds since 1970.</param>
     /// <exception cref="BackupException">The backup does not have that time, or has it several times.</exception>
-    public static RestorePoint Find(BackupCatalog catalog, IReadOnlyList<BackupHistory> histories, long time)
+    public static RestorePoint Find(BackupCatalog catalog, IReadOnlyList<BackupSeries> histories, long time)
     {
-        var covering = new List<(BackupHistory History, int Index)>();
-        var gaps = new List<(BackupHistory History, int Index)>();
-        (BackupHistory History, int Index)? before = null;
-        foreach (BackupHistory history in histories)
+        var covering = new List<(BackupSeries History, int Index)>();
+        var gaps = new List<(BackupSeries History, int Index)>();
+        (BackupSeries History, int Index)? before = null;
+        foreach (BackupSeries series in histories)
         {
-            long[] starts = [.. history.Segments.Select(segment => StartOf(history, segment))];
+            long[] starts = [.. series.Segments.Select(segment => StartOf(series, segment))];
             for (int index = 0; index < starts.Length; index++)
             {
-                Segment segment = history.Segments[index];
+                Segment segment = series.Segments[index];
                 bool isLast = index + 1 == starts.Length;
                 if (starts[index] <= time && time <= segment.To && (isLast || starts[index + 1] != time))
                 {
-                    covering.Add((history, index));
+                    covering.Add((series, index));
                 }
                 else if (starts[index] <= time
                     && (isLast || time < starts[index + 1] || (segment.IsOld && starts[index + 1] < starts[index])))
                 {
-                    before = (history, index);
+                    before = (series, index);
                     if (!isLast && !segment.IsOld)
                     {
-                        gaps.Add((history, index));
+                        gaps.Add((series, index));
                     }
                 }
             }
         }
 
-        // A history has the time between two of its runs, even if a later history ends earlier by a clock that was set back.
+        // A series has the time between two of its runs, even if a later series ends earlier by a clock that was set back.
         covering = covering.Count > 0 ? covering : gaps.FindAll(gap => IsPause(gap.History.Segments, gap.Index));
         if (covering.Count == 0 && histories.Where(each => each.Number >= (before?.History.Number ?? 0))
             .Select(each => FindBaseWithoutSegments(each, time)).LastOrDefault(point => point is not null) is { } alone)
@@ -48,7 +48,7 @@ internal static class MomentSearch
         if (covering.Count == 0)
         {
             // The gaps that are left come from a wrong clock, and nobody knows on which side of them it was wrong.
-            return gaps.Count == 0 && before is var (history, index) ? Resolve(history, index, time)
+            return gaps.Count == 0 && before is var (series, index) ? Resolve(series, index, time)
                 : throw new BackupException($"the backup has no data for {Moments.Text(time)}"
                     + (before is null ? "" : ". It did not run then, or the clock of its host was wrong: use --revision")
                     + $". It has:\n{catalog.Describe(histories)}");
@@ -66,9 +66,9 @@ internal static class MomentSearch
     }
 
     /// <summary>The newest base snapshot that was taken by a time, and is later than all segments that are left.</summary>
-    private static RestorePoint? FindBaseWithoutSegments(BackupHistory history, long time) => history.Bases
-        .Where(file => history.Segments.All(segment => segment.Through < file.Revision) && history.ReadInfo(file)?.Time <= time)
-        .Select(file => new RestorePoint(history, file.Revision, 0, []) { IsUncertain = true }).LastOrDefault();
+    private static RestorePoint? FindBaseWithoutSegments(BackupSeries series, long time) => series.Bases
+        .Where(file => series.Segments.All(segment => segment.Through < file.Revision) && series.ReadInfo(file)?.Time <= time)
+        .Select(file => new RestorePoint(series, file.Revision, 0, []) { IsUncertain = true }).LastOrDefault();
 
     /// <summary>Whether the time between a segment and the next is in no other. Otherwise the clock was wrong.</summary>
     private static bool IsPause(IReadOnlyList<Segment> segments, int index) =>
@@ -76,11 +76,11 @@ internal static class MomentSearch
         && segments.Skip(index + 2).All(later => later.From >= segments[index + 1].From || later.To <= segments[index].To);
 
     /// <summary>Only the first record of an old segment has its time. A damaged one begins at no time.</summary>
-    private static long StartOf(BackupHistory history, Segment segment)
+    private static long StartOf(BackupSeries series, Segment segment)
     {
         try
         {
-            return segment.IsOld ? history.Read(segment.Name).FirstOrDefault()?.Time ?? long.MaxValue : segment.From;
+            return segment.IsOld ? series.Read(segment.Name).FirstOrDefault()?.Time ?? long.MaxValue : segment.From;
         }
         catch (DamagedBackupException)
         {
@@ -88,34 +88,34 @@ internal static class MomentSearch
         }
     }
 
-    private static RestorePoint Resolve(BackupHistory history, int index, long time)
+    private static RestorePoint Resolve(BackupSeries series, int index, long time)
     {
-        RestorePoint point = Scan(history, index, time);
-        BaseFile first = history.Bases[0];
+        RestorePoint point = Scan(series, index, time);
+        BaseFile first = series.Bases[0];
         if (point.Revision >= first.Revision)
         {
             return point;
         }
 
         // A snapshot may be ahead of the watch. The host's clock may have been set before it was taken.
-        bool wasTaken = history.ReadInfo(first) is { } info && Stamp.Of(info).Steady <= point.Steady;
+        bool wasTaken = series.ReadInfo(first) is { } info && Stamp.Of(info).Steady <= point.Steady;
         return wasTaken ? point with { Revision = first.Revision } : throw new BackupException(
-            $"{Moments.Text(time)} is revision {point.Revision}, and {history.Name} can be restored "
+            $"{Moments.Text(time)} is revision {point.Revision}, and {series.Name} can be restored "
             + $"from revision {first.Revision} on");
     }
 
     /// <summary>Reads from a segment that was begun by a time, until something says what the cluster did after it.</summary>
-    private static RestorePoint Scan(BackupHistory history, int index, long time)
+    private static RestorePoint Scan(BackupSeries series, int index, long time)
     {
-        Segment start = history.Segments[index];
-        var point = new RestorePoint(history, start.After, 0, []);
+        Segment start = series.Segments[index];
+        var point = new RestorePoint(series, start.After, 0, []);
         long complete = 0;
         Segment? previous = null;
-        foreach ((Segment segment, IEnumerable<Record> records) in history.Read([.. history.Segments.Skip(index)]))
+        foreach ((Segment segment, IEnumerable<Record> records) in series.Read([.. series.Segments.Skip(index)]))
         {
             if (previous is { } last && (segment.After > last.Through || (!last.IsOld && segment.Number > last.Number + 1)))
             {
-                throw new DamagedBackupException(history.Path, $"the segments after {last.Name} are missing");
+                throw new DamagedBackupException(series.Path, $"the segments after {last.Name} are missing");
             }
 
             RestorePoint? found = null;
@@ -149,9 +149,9 @@ internal static class MomentSearch
             previous = segment;
         }
 
-        return complete >= time ? point : throw new BackupException($"{history.Name} has all changes only until "
-            + $"{Moments.Text(complete)}. Its last state, revision {history.End}, is restored by "
-            + $"--history {history.Name} without --time");
+        return complete >= time ? point : throw new BackupException($"{series.Name} has all changes only until "
+            + $"{Moments.Text(complete)}. Its last state, revision {series.End}, is restored by "
+            + $"--history {series.Name} without --time");
     }
 
     private static RestorePoint WithNextChange(RestorePoint point, Record next, long time) =>

@@ -6,7 +6,7 @@ namespace Quorate.Backup.Restore;
 /// <param name="Revision">The restored store has all changes up to this revision.</param>
 /// <param name="Steady">The moment by the steady clock; 0 for the last one at which the revision was the current one.</param>
 /// <param name="Notes">What the operator must know of the choice.</param>
-internal sealed record RestorePoint(BackupHistory History, long Revision, long Steady, IReadOnlyList<string> Notes)
+internal sealed record RestorePoint(BackupSeries History, long Revision, long Steady, IReadOnlyList<string> Notes)
 {
     /// <summary>Whether the cluster may have had a later revision at the time that was asked for. A note says so.</summary>
     public bool IsUncertain { get; init; }
@@ -15,7 +15,7 @@ internal sealed record RestorePoint(BackupHistory History, long Revision, long S
     /// <exception cref="DamagedBackupException">The segment with the time cannot be read.</exception>
     public static RestorePoint Find(BackupCatalog catalog, RestoreRequest request)
     {
-        IReadOnlyList<BackupHistory> histories = request.History is { } name ? [catalog.Find(name)] : catalog.Restorable;
+        IReadOnlyList<BackupSeries> histories = request.History is { } name ? [catalog.Find(name)] : catalog.Restorable;
         if (histories.Count == 0)
         {
             throw new BackupException("the backup has no base snapshot yet");
@@ -47,14 +47,14 @@ internal sealed record RestorePoint(BackupHistory History, long Revision, long S
         return point with { Notes = notes };
     }
 
-    private static RestorePoint FindLatest(BackupCatalog catalog, IReadOnlyList<BackupHistory> histories) =>
+    private static RestorePoint FindLatest(BackupCatalog catalog, IReadOnlyList<BackupSeries> histories) =>
         histories.Count > 1 && catalog.WhyUnexpected(histories[^1]) is { } reason
             ? throw new BackupException($"{histories[^1].Name} is the newest backup series, but was not expected: {reason}. "
                 + $"Choose one:\n{catalog.Describe(histories)}")
             : new RestorePoint(histories[^1], histories[^1].End, 0, []);
 
-    private static RestorePoint FindRevision(BackupCatalog catalog, IReadOnlyList<BackupHistory> histories, long revision) =>
-        histories.Where(history => history.Bases[0].Revision <= revision && revision <= history.End).ToArray() switch
+    private static RestorePoint FindRevision(BackupCatalog catalog, IReadOnlyList<BackupSeries> histories, long revision) =>
+        histories.Where(series => series.Bases[0].Revision <= revision && revision <= series.End).ToArray() switch
         {
             [var only] => new RestorePoint(only, revision, 0, []),
             [] => throw new BackupException(

@@ -8,20 +8,20 @@ namespace Quorate.Backup.Restore;
 
 /// <summary>
 /// The text with which each further member is restored exactly as the first one was, however the backup has grown. It has the
-/// name of the history and the revision for people, then the plan and a checksum that binds it to this backup.
+/// name of the series and the revision for people, then the plan and a checksum that binds it to this backup.
 /// </summary>
 internal static class RestoreToken
 {
     private const int CheckSize = 5;
 
-    public static string Of(RestorePlan plan, BackupHistory history)
+    public static string Of(RestorePlan plan, BackupSeries series)
     {
         byte[] bytes = plan.ToByteArray();
 
         // The name of a segment has the millisecond at which it was written.
-        string last = history.Segments.FirstOrDefault(segment => !segment.IsOld && segment.Number == plan.LastSegment).Name;
-        byte[] check = SHA256.HashData([.. bytes, .. System.Text.Encoding.UTF8.GetBytes($"{history.Head.ClusterId} {last}")]);
-        return $"{history.Name}.{plan.Revision}.{Base64Url.EncodeToString([.. bytes, .. check.AsSpan(0, CheckSize)])}";
+        string last = series.Segments.FirstOrDefault(segment => !segment.IsOld && segment.Number == plan.LastSegment).Name;
+        byte[] check = SHA256.HashData([.. bytes, .. System.Text.Encoding.UTF8.GetBytes($"{series.Head.ClusterId} {last}")]);
+        return $"{series.Name}.{plan.Revision}.{Base64Url.EncodeToString([.. bytes, .. check.AsSpan(0, CheckSize)])}";
     }
 
     /// <exception cref="BackupException">It is mistyped, or of another backup.</exception>

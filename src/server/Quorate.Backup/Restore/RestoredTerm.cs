@@ -46,7 +46,7 @@ internal static class RestoredTerm
     }
 
     /// <summary>0 if no intact segment has a term.</summary>
-    private static ulong LastRecorded(BackupHistory history) => history.Segments.Reverse()
-        .Select(segment => history.TryRead(segment.Name, record => record is { Position: not null } or { Followed: not null }))
+    private static ulong LastRecorded(BackupSeries series) => series.Segments.Reverse()
+        .Select(segment => series.TryRead(segment.Name, record => record is { Position: not null } or { Followed: not null }))
         .Select(record => record?.Position?.Term ?? record?.Followed.Term).FirstOrDefault(term => term is not null) ?? 0;
 }

@@ -10,7 +10,7 @@ internal static class BackupChanges
     /// <summary>Returns the changes of all keys in some revisions, with the times when the backup received them.</summary>
     /// <param name="since">Milliseconds since 1970. Segments that end before that time are not read.</param>
     /// <exception cref="DamagedBackupException">A segment is damaged, or missing between two others.</exception>
-    public static IEnumerable<(Event Change, long Time)> Read(BackupHistory history, long first, long last, long since)
+    public static IEnumerable<(Event Change, long Time)> Read(BackupSeries history, long first, long last, long since)
     {
         long reached = 0;
         foreach ((Segment segment, IEnumerable<Record> records) in history.Read([.. history.Segments

@@ -11,7 +11,7 @@ internal static class BackupOrigin
 {
     /// <param name="head">Where the cluster is, read after the backup was listed.</param>
     /// <exception cref="OtherClusterException">Something contradicts that.</exception>
-    public static async Task CheckAsync(BackupHistory history, LivePrefix live, ResponseHeader head,
+    public static async Task CheckAsync(BackupSeries history, LivePrefix live, ResponseHeader head,
         CancellationToken cancellation)
     {
         if (history.Head.ClusterId != head.ClusterId)
@@ -46,7 +46,7 @@ internal static class BackupOrigin
     }
 
     /// <summary>A damaged end must not prevent the use of an earlier state.</summary>
-    private static Position ReadEnd(BackupHistory history)
+    private static Position ReadEnd(BackupSeries history)
     {
         try
         {

@@ -3,7 +3,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Backup.Verification;
 
-/// <summary>Checks a whole backup: each history, what lies between them, and how old its latest state is.</summary>
+/// <summary>Checks a whole backup: each series, what lies between them, and how old its latest state is.</summary>
 internal static class BackupCheck
 {
     /// <summary>Returns a message for each fault.</summary>
@@ -16,29 +16,29 @@ internal static class BackupCheck
         DateTimeOffset listed = time.GetUtcNow();
         List<string> faults = [.. Readme.FindDamaged(catalog.Store)
             .Select(name => $"{catalog.Store.PathOf(name)} is damaged; nothing else depends on it")];
-        BackupHistory? before = null;
-        foreach (BackupHistory history in catalog.Histories)
+        BackupSeries? before = null;
+        foreach (BackupSeries series in catalog.Histories)
         {
-            var check = HistoryCheck.Run(history, progress);
+            var check = SeriesCheck.Run(series, progress);
             faults.AddRange(check.Faults);
-            say(Describe(history, check));
-            if (check.Faults.Count == 0 && history.Bases.Count > 0)
+            say(Describe(series, check));
+            if (check.Faults.Count == 0 && series.Bases.Count > 0)
             {
                 say(check.MatchedRevision > 0 ? $"  revision {check.MatchedRevision} has the cluster's hash"
                     : "  it has no hash of the cluster to compare");
             }
 
-            if (history.Bases is [var first, ..])
+            if (series.Bases is [var first, ..])
             {
                 if (before is not null)
                 {
-                    say(history.Head.Unexpected.Length > 0 || first.Revision <= before.End
-                        ? $"gap: {history.Name} is not the continuation of {before.Name}, "
+                    say(series.Head.Unexpected.Length > 0 || first.Revision <= before.End
+                        ? $"gap: {series.Name} is not the continuation of {before.Name}, "
                             + "but of another cluster or of an older state"
                         : $"gap: from revision {before.End + 1} on nothing can be restored before {first.Revision}");
                 }
 
-                before = history;
+                before = series;
             }
         }
 
@@ -69,25 +69,25 @@ internal static class BackupCheck
         return faults;
     }
 
-    private static string Describe(BackupHistory history, HistoryCheck check)
+    private static string Describe(BackupSeries series, SeriesCheck check)
     {
-        long first = history.Bases is [var file, ..] ? file.Revision : history.End;
+        long first = series.Bases is [var file, ..] ? file.Revision : series.End;
         string verdict = check switch
         {
             { Faults.Count: > 0 } => "damaged",
-            _ when history.Bases.Count == 0 => "cannot be restored without a base snapshot",
+            _ when series.Bases.Count == 0 => "cannot be restored without a base snapshot",
             _ => "whole",
         };
-        return $"{history.Name}: revisions {first} to {history.End} of the cluster {history.Head.ClusterId:x}, "
-            + $"{Count(history.Bases.Count, "base snapshot")}, {Count(history.Segments.Count, "segment")}: {verdict}";
+        return $"{series.Name}: revisions {first} to {series.End} of the cluster {series.Head.ClusterId:x}, "
+            + $"{Count(series.Bases.Count, "base snapshot")}, {Count(series.Segments.Count, "segment")}: {verdict}";
     }
 
-    /// <summary>Null if the end is damaged, which the check of the history reports.</summary>
-    private static DateTimeOffset? CompleteUntil(BackupHistory history)
+    /// <summary>Null if the end is damaged, which the check of the series reports.</summary>
+    private static DateTimeOffset? CompleteUntil(BackupSeries series)
     {
         try
         {
-            return DateTimeOffset.FromUnixTimeMilliseconds(history.ReadEnd().Position.CompleteUntil);
+            return DateTimeOffset.FromUnixTimeMilliseconds(series.ReadEnd().Position.CompleteUntil);
         }
         catch (DamagedBackupException)
         {

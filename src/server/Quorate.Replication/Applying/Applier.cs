@@ -34,7 +34,7 @@ internal sealed class Applier : Worker
     private readonly V2KeysGuard _v2;
     private readonly Backend _backend;
     private readonly ClusterStore _cluster;
-    private readonly LocalHistory _history;
+    private readonly LocalLineage _lineage;
     private readonly RequestApplier _requests;
     private readonly ProposalTable _table;
     private readonly ulong _memberId;
@@ -67,7 +67,7 @@ internal sealed class Applier : Worker
         _backend = stores.Backend;
         _cluster = stores.Cluster;
         _requests = stores.Requests;
-        _history = start.History;
+        _lineage = start.Lineage;
         _table = local.Queues.Proposals;
         _memberId = local.Id;
         _commitTimes = local.Queues.CommitTimes;
@@ -330,7 +330,7 @@ internal sealed class Applier : Worker
 
         if (request.ClusterMemberAttrSet is not null)
         {
-            _history.ObservePublication(_cluster.View, entry.Data.Span);
+            _lineage.ObservePublication(_cluster.View, entry.Data.Span);
         }
 
         Version? version = _cluster.View.Version;

@@ -68,7 +68,7 @@ internal sealed class ReplicatedState
     {
         Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), () => Auth.Reload(Backend));
         Alarms.Reload();
-        MembershipHistory.Reload(Cluster, Backend, snapshot);
+        MembershipReplay.Reload(Cluster, Backend, snapshot);
     }
 
     /// <summary>

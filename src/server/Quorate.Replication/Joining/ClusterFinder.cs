@@ -57,11 +57,11 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             .FindAll(answer => answer.ClusterId == last.ClusterId);
     }
 
-    /// <summary>Returns the history of each member that has answered; null where its peer port does not tell one.</summary>
-    public Task<History?[]> AskHistoriesAsync(List<MemberListing> answers, CancellationToken cancellation) =>
+    /// <summary>Returns the lineage of each member that has answered; null where its peer port does not tell one.</summary>
+    public Task<Lineage?[]> AskLineagesAsync(List<MemberListing> answers, CancellationToken cancellation) =>
         Task.WhenAll(answers.Select(async answer => answer.Sender is { } sender
             && await AskPeerAsync(sender, cancellation).ConfigureAwait(false) is { } told && told.ClusterId == answer.ClusterId
-                ? told.History
+                ? told.Lineage
                 : null));
 
     public async Task CheckOneClusterAsync(List<MemberListing> answers, CancellationToken cancellation)
@@ -75,18 +75,18 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             };
         }
 
-        // ConfirmAsync compares the histories of voters that list each other.
+        // ConfirmAsync compares the lineages of voters that list each other.
         if (answers.TrueForAll(answer => answers.TrueForAll(each => each.Members.Any(member =>
             member.PeerUrls.SequenceEqual(answer.Sender?.PeerUrls ?? [])))))
         {
             return;
         }
 
-        History?[] histories = await AskHistoriesAsync(answers, cancellation).ConfigureAwait(false);
-        int first = Array.FindIndex(histories, history => history is not null);
-        if (first >= 0 && Array.FindIndex(histories, history => History.Differ(histories[first], history)) is >= 0 and int second)
+        Lineage?[] lineages = await AskLineagesAsync(answers, cancellation).ConfigureAwait(false);
+        int first = Array.FindIndex(lineages, lineage => lineage is not null);
+        if (first >= 0 && Array.FindIndex(lineages, lineage => Lineage.Differ(lineages[first], lineage)) is >= 0 and int second)
         {
-            throw TwoHistories($"{answers[first].Endpoint}", histories[first], $"{answers[second].Endpoint}", histories[second]);
+            throw TwoLineages($"{answers[first].Endpoint}", lineages[first], $"{answers[second].Endpoint}", lineages[second]);
         }
     }
 
@@ -126,7 +126,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             await Task.WhenAll(voters.Select(voter => AskPeerAsync(voter, cancellation))).ConfigureAwait(false);
         List<(ClusterMember Voter, RemoteCluster Answer)> agreeing = [];
         List<string> faults = [];
-        (ClusterMember Voter, History History)? first = null;
+        (ClusterMember Voter, Lineage Lineage)? first = null;
         for (int index = 0; index < voters.Length; index++)
         {
             ClusterMember voter = voters[index];
@@ -136,12 +136,12 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
                 continue;
             }
 
-            if (first is { } seen && History.Differ(seen.History, answer.History))
+            if (first is { } seen && Lineage.Differ(seen.Lineage, answer.Lineage))
             {
-                throw TwoHistories(seen.Voter.Label, seen.History, voter.Label, answer.History);
+                throw TwoLineages(seen.Voter.Label, seen.Lineage, voter.Label, answer.Lineage);
             }
 
-            first ??= answer.History is { } history ? (voter, history) : null;
+            first ??= answer.Lineage is { } lineage ? (voter, lineage) : null;
             if (Describe(answer.Members) == Describe(listing.Members))
             {
                 agreeing.Add((voter, answer));
@@ -198,9 +198,9 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         }
     }
 
-    private static WaitException TwoHistories(string one, History? ofOne, string other, History? ofOther) =>
+    private static WaitException TwoLineages(string one, Lineage? ofOne, string other, Lineage? ofOther) =>
         new("waiting, because there are two clusters with the same id", $"{one} has lineage {ofOne}, and {other} {ofOther}",
-            History.Advice);
+            Lineage.Advice);
 
     private static WaitException NoQuorum(string cause) => new("waiting for the cluster to have a quorum", cause, Recovery);
 }

@@ -147,7 +147,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
             JoinsExisting = true,
             Enrolled = new RemoteCluster(listing.ClusterId, listing.Members)
             {
-                History = answers.Select(answer => answer.History).FirstOrDefault(history => history is not null),
+                Lineage = answers.Select(answer => answer.Lineage).FirstOrDefault(lineage => lineage is not null),
                 Quota = answers.Min(answer => answer.Quota),
             },
         };

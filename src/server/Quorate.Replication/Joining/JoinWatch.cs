@@ -106,9 +106,9 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private async Task<string?> FindOtherClusterAsync(List<MemberListing> answers)
     {
-        History?[] histories = await _finder.AskHistoriesAsync(answers, member.Ending).ConfigureAwait(false);
+        Lineage?[] lineages = await _finder.AskLineagesAsync(answers, member.Ending).ConfigureAwait(false);
         MemberListing? stranger = answers.Where((answer, index) => answer.ClusterId != member.ClusterId
-            || History.Differ(histories[index], member.History)).FirstOrDefault();
+            || Lineage.Differ(lineages[index], member.Lineage)).FirstOrDefault();
         return stranger is null ? null
             : $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. If a restore or recovery has missed "
                 + "some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join";

@@ -52,7 +52,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             _obstacle = IsStarting;
             start = _options with
             {
-                Opened = (id, cluster, history) => PrepareRestartAsync(finder, split, id, cluster, history, cancellation),
+                Opened = (id, cluster, lineage) => PrepareRestartAsync(finder, split, id, cluster, lineage, cancellation),
             };
         }
         else
@@ -257,11 +257,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     /// <summary>Runs when the data directory is open and no message has been sent. Returns the version to behave like.</summary>
     private async Task<Version> PrepareRestartAsync(ClusterFinder finder, SplitCheck split, ulong id, ClusterView cluster,
-        History? history, CancellationToken cancellation)
+        Lineage? lineage, CancellationToken cancellation)
     {
         var file = new VersionFile(_options);
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
-        List<MemberListing> answers = await split.CheckStartAsync(id, cluster, history, cancellation).ConfigureAwait(false);
+        List<MemberListing> answers = await split.CheckStartAsync(id, cluster, lineage, cancellation).ConfigureAwait(false);
 
         // The data directory may be lost while the log in --wal-dir is left.
         if (cluster.Members.Count <= 1 && (stored ?? file.Read()) is null && answers is [{ Sender: { } voter }, ..]

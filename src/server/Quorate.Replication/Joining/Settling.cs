@@ -106,11 +106,11 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         MemberListing listing = await _finder.ListAsync(answers, member.Ending).ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == listing.MemberId && each.Id != member.Id) is { } voter
             && await _finder.AskPeerAsync(voter, member.Ending).ConfigureAwait(false) is var answer
-            && answer?.IsOf(member.ClusterId, member.History) != true)
+            && answer?.IsOf(member.ClusterId, member.Lineage) != true)
         {
             throw new WaitException("waiting for a voter with this member's cluster lineage",
-                answer is null ? $"{voter.Label} does not respond" : $"{voter.Label} has lineage {answer.History}",
-                answer is null ? null : History.Advice);
+                answer is null ? $"{voter.Label} does not respond" : $"{voter.Label} has lineage {answer.Lineage}",
+                answer is null ? null : Lineage.Advice);
         }
 
         return listing;

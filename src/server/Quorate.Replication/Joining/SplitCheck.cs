@@ -23,10 +23,10 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     private IEnumerable<string> Urls => settings.Urls.Except(options.ClientUrls);
 
     /// <summary>Throws if the member must not start. Returns the responses at the URLs of --join, if it had to ask.</summary>
-    public async Task<List<MemberListing>> CheckStartAsync(ulong id, ClusterView view, History? history,
+    public async Task<List<MemberListing>> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage,
         CancellationToken cancellation)
     {
-        var own = new Identity(id, view, history);
+        var own = new Identity(id, view, lineage);
         if (!own.IsAlone && await HasLeaderAsync(own, s_shortcutTimeout, cancellation).ConfigureAwait(false))
         {
             return [];
@@ -51,7 +51,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     /// </summary>
     public async Task<BootstrapException?> LookAgainAsync(Member member)
     {
-        var own = new Identity(member.Id, member.Cluster, member.History);
+        var own = new Identity(member.Id, member.Cluster, member.Lineage);
         if (!_needsSecondLook && !own.IsAlone)
         {
             return null;
@@ -64,13 +64,13 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         // The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
         return own.IsAlone && answers.Find(answer => answer.Sender?.Id == member.Id
             && !answer.Members.Any(each => each.ClientUrls.Intersect(options.ClientUrls).Any())) is { } twin
-            ? TwoClusters(own, twin.Endpoint, Describe(twin.ClusterId, history: null))
+            ? TwoClusters(own, twin.Endpoint, Describe(twin.ClusterId, lineage: null))
             : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false)
                 ?? await FindBehindLoginAsync(own, own.IsAlone ? [] : failures, member.Ending).ConfigureAwait(false);
     }
 
-    private static string Describe(ulong clusterId, History? history) =>
-        history is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {history})";
+    private static string Describe(ulong clusterId, Lineage? lineage) =>
+        lineage is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {lineage})";
 
     /// <summary>Whether another voter knows a leader, or may. If not, this start could revive an abandoned cluster.</summary>
     private async Task<bool> HasLeaderAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
@@ -80,7 +80,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         while (asked.Count > 0)
         {
             if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Report: null or { KnowsLeader: true } } answer
-                && answer.IsOf(own.View.ClusterId, own.History))
+                && answer.IsOf(own.View.ClusterId, own.Lineage))
             {
                 return true;
             }
@@ -92,13 +92,13 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     private async Task<BootstrapException?> FindRefusalAsync(Identity own, List<MemberListing> answers,
         CancellationToken cancellation)
     {
-        History?[] histories = await _finder.AskHistoriesAsync(answers, cancellation).ConfigureAwait(false);
-        foreach ((MemberListing other, History? history) in answers.Zip(histories))
+        Lineage?[] lineages = await _finder.AskLineagesAsync(answers, cancellation).ConfigureAwait(false);
+        foreach ((MemberListing other, Lineage? lineage) in answers.Zip(lineages))
         {
-            if (own.DiffersFrom(other.ClusterId, history) && Competes(own, other, history)
-                && !await GivesWayAsync(own, other, history, cancellation).ConfigureAwait(false))
+            if (own.DiffersFrom(other.ClusterId, lineage) && Competes(own, other, lineage)
+                && !await GivesWayAsync(own, other, lineage, cancellation).ConfigureAwait(false))
             {
-                return TwoClusters(own, other.Endpoint, Describe(other.ClusterId, history));
+                return TwoClusters(own, other.Endpoint, Describe(other.ClusterId, lineage));
             }
         }
 
@@ -117,8 +117,8 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         // Peer ports need no login. A fresh restore has no peers, and the empty members that wait for it ask for none.
         RemoteCluster?[] peers = await Task.WhenAll(own.View.Voters.Where(voter => voter.Id != own.Id)
             .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, s_briefTimeout))).ConfigureAwait(false);
-        bool isOther = own.IsFreshRestore || peers.Any(peer => peer is { History.IsRebuilt: true, Report.KnowsLeader: true }
-            && own.DiffersFrom(peer.ClusterId, peer.History));
+        bool isOther = own.IsFreshRestore || peers.Any(peer => peer is { Lineage.IsRebuilt: true, Report.KnowsLeader: true }
+            && own.DiffersFrom(peer.ClusterId, peer.Lineage));
         return isOther ? TwoClusters(own, locked.Endpoint, "a cluster that requires a login") : null;
     }
 
@@ -126,17 +126,17 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     /// A cluster of one may be left over from a start without --join, so it yields to any other. A larger one must still start
     /// if an outdated URL of --join leads to an unrelated cluster.
     /// </summary>
-    private bool Competes(Identity own, MemberListing other, History? history) => own.IsAlone || history is { IsRebuilt: true }
+    private bool Competes(Identity own, MemberListing other, Lineage? lineage) => own.IsAlone || lineage is { IsRebuilt: true }
         || other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
 
     /// <summary>
     /// Members that a recovery has left without a quorum stop as soon as they call the recovered one. And a restored cluster that
     /// has grown again is not held down by a leftover without a quorum, whose peers cannot start beside it.
     /// </summary>
-    private async Task<bool> GivesWayAsync(Identity own, MemberListing other, History? history, CancellationToken cancellation)
+    private async Task<bool> GivesWayAsync(Identity own, MemberListing other, Lineage? lineage, CancellationToken cancellation)
     {
-        bool isEstablished = own is { IsAlone: false, History: { IsRebuilt: true, IsComplete: true } };
-        if (!isEstablished && (own.History?.Replaces(history) != true || other.Members.All(member => member.Id != own.Id)))
+        bool isEstablished = own is { IsAlone: false, Lineage: { IsRebuilt: true, IsComplete: true } };
+        if (!isEstablished && (own.Lineage?.Replaces(lineage) != true || other.Members.All(member => member.Id != own.Id)))
         {
             return false;
         }
@@ -153,7 +153,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     }
 
     private BootstrapException TwoClusters(Identity own, JoinEndpoint endpoint, string other) =>
-        new($"there are two clusters: {options.DataDirectory} belongs to {Describe(own.View.ClusterId, own.History)}, and "
+        new($"there are two clusters: {options.DataDirectory} belongs to {Describe(own.View.ClusterId, own.Lineage)}, and "
             + $"{endpoint} of --join to {other}")
         {
             Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
@@ -162,15 +162,15 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
                 + "meant to be separate, and share no clients, correct --join",
         };
 
-    private sealed record Identity(ulong Id, ClusterView View, History? History)
+    private sealed record Identity(ulong Id, ClusterView View, Lineage? Lineage)
     {
         public bool IsAlone => View.Members.Count <= 1;
 
-        /// <summary>Two restores of one snapshot have matching histories until both have run.</summary>
+        /// <summary>Two restores of one snapshot have matching lineages until both have run.</summary>
         public bool IsFreshRestore =>
-            IsAlone && View.Members.ContainsKey(Id) && History is { Origin: HistoryOrigin.Restored, IsComplete: false };
+            IsAlone && View.Members.ContainsKey(Id) && Lineage is { Origin: LineageOrigin.Restored, IsComplete: false };
 
-        public bool DiffersFrom(ulong clusterId, History? other) =>
-            clusterId != View.ClusterId || History.Differ(History, other) || (IsFreshRestore && other is { IsComplete: true });
+        public bool DiffersFrom(ulong clusterId, Lineage? other) =>
+            clusterId != View.ClusterId || Lineage.Differ(Lineage, other) || (IsFreshRestore && other is { IsComplete: true });
     }
 }

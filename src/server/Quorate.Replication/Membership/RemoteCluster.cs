@@ -10,8 +10,8 @@ namespace Quorate.Server.Membership;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null)
 {
-    /// <summary>The history of the reporting member; null if it has none.</summary>
-    internal History? History { get; init; }
+    /// <summary>The lineage of the reporting member; null if it has none.</summary>
+    internal Lineage? Lineage { get; init; }
 
     /// <summary>The settings of the reporting member.</summary>
     internal SharedSettings Settings { get; init; }
@@ -45,9 +45,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// Whether the reporting member has restored or recovered data that an empty member would compete with. With a new token,
     /// the hosts of a cluster that was restored long ago may move to a new one, one at a time.
     /// </summary>
-    internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => History is { IsRebuilt: true }
+    internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => Lineage is { IsRebuilt: true }
         && (ClusterId == clusterId || !Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(peerUrls).Any()));
 
-    /// <summary>Whether the reporting member belongs to a cluster with this id and history, as far as one can tell.</summary>
-    internal bool IsOf(ulong clusterId, History? history) => ClusterId == clusterId && !History.Differ(History, history);
+    /// <summary>Whether the reporting member belongs to a cluster with this id and lineage, as far as one can tell.</summary>
+    internal bool IsOf(ulong clusterId, Lineage? lineage) => ClusterId == clusterId && !Lineage.Differ(Lineage, lineage);
 }

@@ -36,7 +36,7 @@ internal static class LocalVerdict
         IsStarting = !local.IsReady,
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,
-        History = local.History?.Run ?? 0,
+        History = local.Lineage?.Run ?? 0,
         IsDiskLow = local.Disk.IsNearlyFull,
         NeedsCompaction = NeedsCompaction(local, stores),
         SchedulingDelayMs = local.State.SchedulingDelayMs,

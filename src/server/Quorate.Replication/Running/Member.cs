@@ -141,7 +141,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     Protocol.Verdicts.ContactListResponse IMember.Report => LocalVerdict.Report(_local, _parts.ReplicatedState, Stalls);
 
-    History? IPeerHandler.History => History;
+    Lineage? IPeerHandler.Lineage => Lineage;
 
     Divergence IMember.Divergence => Divergence;
 
@@ -151,7 +151,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     void IMember.ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer) => _local.LeaseExpired = observer;
 
-    internal History? History => _local.History;
+    internal Lineage? Lineage => _local.Lineage;
 
     internal MemberLoop Loop => _parts.Workers.Loop;
 

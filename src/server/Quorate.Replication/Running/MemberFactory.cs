@@ -58,11 +58,11 @@ internal static class MemberFactory
             options.CheckStoredPeerUrls?.Invoke(start.Cluster.View.Members.GetValueOrDefault(start.Id)?.PeerUrls ?? []);
             if (options.Opened is { } opened)
             {
-                Version version = await opened(start.Id, start.Cluster.View, start.History.Current).ConfigureAwait(false);
+                Version version = await opened(start.Id, start.Cluster.View, start.Lineage.Current).ConfigureAwait(false);
                 options = options with { CompatVersion = version };
             }
 
-            var local = new MemberContext(start.Id, options, start.Cluster, start.History, log)
+            var local = new MemberContext(start.Id, options, start.Cluster, start.Lineage, log)
             {
                 Transport = transport,
                 IsRestart = start.IsRestart,
@@ -129,7 +129,7 @@ internal static class MemberFactory
             Admission = admission,
             Removal = removal,
             NoSpaceAlarm = alarm,
-            Survey = new ClusterSurvey(local, start.History, applier),
+            Survey = new ClusterSurvey(local, start.Lineage, applier),
             DivergenceCheck = new DivergenceCheck(local, stores, reads),
         };
     }

@@ -18,7 +18,7 @@ namespace Quorate.Replication.Starting;
 internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly IFileSystem _files = options.Files;
-    private readonly HistoryFile _history = new(options.Files, $"{options.DataDirectory}/member");
+    private readonly LineageFile _lineage = new(options.Files, $"{options.DataDirectory}/member");
     private readonly DatabaseOpener _database = new(options, log);
     private readonly FirstStartChecks _checks = new(options, transport, log);
 
@@ -85,18 +85,18 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     {
         ClusterMember own = members.Single(member => member.Name == options.Name);
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
-        return Create(snapshots, own, clusterId, History.Founded).Forming(members);
+        return Create(snapshots, own, clusterId, Lineage.Founded).Forming(members);
     }
 
     /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
     private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
-        Create(snapshots, own, remote.ClusterId, remote.History).Joining(remote);
+        Create(snapshots, own, remote.ClusterId, remote.Lineage).Joining(remote);
 
-    /// <summary>Stores the history before the log: with the log, the directory counts as that of a member.</summary>
-    private Bootstrapped Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, History? history)
+    /// <summary>Stores the lineage before the log: with the log, the directory counts as that of a member.</summary>
+    private Bootstrapped Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, Lineage? lineage)
     {
         Backend backend = _database.OpenFirst();
-        _history.Write(history);
+        _lineage.Write(lineage);
         WriteAheadLog wal = WriteAheadLog.Create(_files, options.LogDirectory,
             new Metadata { NodeID = own.Id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
         log.LocalId = own.HexId;
@@ -109,7 +109,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             Cluster = new ClusterStore(clusterId, backend, options.MaxLearners),
             Wal = wal,
             Snapshots = snapshots,
-            History = new LocalHistory(_history),
+            Lineage = new LocalLineage(_lineage),
             HardState = default,
             Entries = new RaftLog(0, 0, []),
             Configuration = ConfState.Empty,
@@ -129,7 +129,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 ("error", lost.Message));
             try
             {
-                var healing = new DatabaseHealing(options, transport, log, _history);
+                var healing = new DatabaseHealing(options, transport, log, _lineage);
                 if (await healing.HealAsync(snapshots, cancellation).ConfigureAwait(false))
                 {
                     return Restart(snapshots);
@@ -176,9 +176,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         CheckV2Keys(snapshot, contents.Entries);
         if (start.Index == 0 || snapshot is not null)
         {
-            MembershipHistory.Restore(cluster, backend, snapshot, contents.Entries);
+            MembershipReplay.Restore(cluster, backend, snapshot, contents.Entries);
         }
-        else if (!options.ForceNewCluster && !MembershipHistory.IsKnownWithoutDocument(cluster.View, start,
+        else if (!options.ForceNewCluster && !MembershipReplay.IsKnownWithoutDocument(cluster.View, start,
             contents.Entries.Where(entry => entry.Index <= backend.ConsistentIndex)))
         {
             throw new BootstrapException($"the snapshot file {snapshots.PathOf(start.Term, start.Index)} is missing, damaged or "
@@ -197,10 +197,10 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
         }
 
-        if (start.Term == 1 && entries.Count == 0 && _history.Read() is null)
+        if (start.Term == 1 && entries.Count == 0 && _lineage.Read() is null)
         {
             // The log is a restored snapshot, and nothing else yet.
-            _history.Write(History.RestoredElsewhere);
+            _lineage.Write(Lineage.RestoredElsewhere);
         }
 
         if (options.ForceNewCluster)
@@ -231,7 +231,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             Cluster = cluster,
             Wal = wal,
             Snapshots = snapshots,
-            History = new LocalHistory(_history),
+            Lineage = new LocalLineage(_lineage),
             HardState = state.IsEmpty && commit == 0 ? state : state with { Commit = commit },
             Entries = new RaftLog(start.Index, start.Term, entries),
             Configuration = ConfigurationAt(applied, backend.ConsistentIndex, start, cluster.View),
@@ -324,6 +324,6 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 + $"of its data in a new directory, run `etcdutl recover {options.DataDirectory}{separate}`");
         }
 
-        return recovery.Write(wal, _history, options.Random, recovery.IsListed ? null : options.PeerUrls);
+        return recovery.Write(wal, _lineage, options.Random, recovery.IsListed ? null : options.PeerUrls);
     }
 }

@@ -20,7 +20,7 @@ internal sealed record Bootstrapped
 
     public required SnapshotFiles Snapshots { get; init; }
 
-    public required LocalHistory History { get; init; }
+    public required LocalLineage Lineage { get; init; }
 
     public required HardState HardState { get; init; }
 

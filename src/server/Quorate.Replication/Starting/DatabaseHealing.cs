@@ -13,7 +13,7 @@ namespace Quorate.Replication.Starting;
 /// Replaces a damaged database by a copy from another member. The member's votes and acknowledged entries are in its log, which
 /// is intact, so it can continue under the same id, as after a snapshot from the leader.
 /// </summary>
-internal sealed class DatabaseHealing(MemberOptions options, IPeerTransport transport, MemberLog log, HistoryFile history)
+internal sealed class DatabaseHealing(MemberOptions options, IPeerTransport transport, MemberLog log, LineageFile lineage)
 {
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
 
@@ -31,7 +31,7 @@ internal sealed class DatabaseHealing(MemberOptions options, IPeerTransport tran
             foreach (string url in OtherUrls(snapshots, start, contents.Entries))
             {
                 if (await transport.AskAsync([url], cancellation, s_queryTimeout).ConfigureAwait(false) is { } other
-                    && !other.IsOf(metadata.ClusterID, history.Read()))
+                    && !other.IsOf(metadata.ClusterID, lineage.Read()))
                 {
                     continue;
                 }

@@ -62,7 +62,7 @@ public sealed record DirectoryReport
     /// <summary>Whether Quorate has ignored keys of the v2 API while it served, so that they do not prevent its start.</summary>
     internal bool HasIgnoredOldKeys { get; private init; }
 
-    internal History? History { get; private init; }
+    internal Lineage? Lineage { get; private init; }
 
     internal bool IsFenced { get; private init; }
 
@@ -119,7 +119,7 @@ public sealed record DirectoryReport
         string database = start.Index > 0 && files.FileExists(received) ? received : $"{snapshots}/db";
         using Backend backend = Open(databases, database);
         DirectoryReport report = Of(path, backend, start, contents, (snapshot, IsComplete: !isLost));
-        if (isLost && !MembershipHistory.IsKnownWithoutDocument(report.Applied!, start,
+        if (isLost && !MembershipReplay.IsKnownWithoutDocument(report.Applied!, start,
             contents.Entries.Where(entry => entry.Index <= report.DatabaseIndex)))
         {
             throw new StorageException($"{DescribeLoss(file)}, and the log does not confirm the members in the database, "
@@ -197,13 +197,13 @@ public sealed record DirectoryReport
         IReadOnlyList<ClusterMember> stored = cluster.View.Sorted;
         if (before.IsComplete)
         {
-            MembershipHistory.Restore(cluster, backend, before.Snapshot, contents.Entries);
+            MembershipReplay.Restore(cluster, backend, before.Snapshot, contents.Entries);
         }
 
         ClusterView applied = cluster.View;
         ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
         var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
-        var history = new HistoryFile(LocalFileSystem.Instance, $"{path}/member");
+        var lineage = new LineageFile(LocalFileSystem.Instance, $"{path}/member");
         return new DirectoryReport
         {
             Path = path,
@@ -222,8 +222,8 @@ public sealed record DirectoryReport
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
             HasOldKeys = V2Keys.AreIn(before.Snapshot, contents.Entries),
             HasIgnoredOldKeys = new V2LossFile(LocalFileSystem.Instance, path).Exists,
-            History = history.Read(),
-            IsFenced = history.ReadFence() is not null,
+            Lineage = lineage.Read(),
+            IsFenced = lineage.ReadFence() is not null,
             Memberships = memberships,
             Entries = contents.Entries,
             Applied = applied,

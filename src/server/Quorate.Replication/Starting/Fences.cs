@@ -13,13 +13,13 @@ namespace Quorate.Replication.Starting;
 internal sealed class Fences(MemberOptions options, MemberLog log)
 {
     private readonly IFileSystem _files = options.Files;
-    private readonly HistoryFile _history = new(options.Files, $"{options.DataDirectory}/member");
+    private readonly LineageFile _lineage = new(options.Files, $"{options.DataDirectory}/member");
     private readonly string _diverged = $"{options.DataDirectory}/member/diverged";
 
     /// <summary>Throws if the member must not run with its log.</summary>
     public void CheckRestart()
     {
-        if (!options.ForceNewCluster && _history.ReadFence() is var (advice, error))
+        if (!options.ForceNewCluster && _lineage.ReadFence() is var (advice, error))
         {
             throw new BootstrapException(error is { Length: > 0 } ? error : Refusals.SecondCluster) { Advice = advice };
         }
@@ -52,8 +52,8 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
     public void StoreFailure(MemberContext local, ulong leader)
     {
-        // A Go leader names no history. One that slept through a restore would fence all restored members.
-        bool isProven = local.History is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
+        // A Go leader names no lineage. One that slept through a restore would fence all restored members.
+        bool isProven = local.Lineage is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch
         {
@@ -65,7 +65,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         };
         if (advice is not null)
         {
-            TryStore(_history.Path, $"{local.History}", advice, failure!.Message);
+            TryStore(_lineage.Path, $"{local.Lineage}", advice, failure!.Message);
         }
     }
 

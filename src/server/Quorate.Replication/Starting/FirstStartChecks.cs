@@ -59,8 +59,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             ? throw new BootstrapException("membership: too many learner members in cluster")
             : new RemoteCluster(clusterId, members)
             {
-                History = answers.Where(answer => answer.ClusterId == clusterId).Select(answer => answer.History)
-                    .FirstOrDefault(history => history is not null),
+                Lineage = answers.Where(answer => answer.ClusterId == clusterId).Select(answer => answer.Lineage)
+                    .FirstOrDefault(lineage => lineage is not null),
             };
     }
 
@@ -84,7 +84,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     {
         bool IsExpected(ClusterMember member) => !member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any();
         return answers.FirstOrDefault(answer => answer.Members.Any(IsExpected)) is { } own
-            ? [.. answers.Where(answer => answer.IsOf(own.ClusterId, own.History))]
+            ? [.. answers.Where(answer => answer.IsOf(own.ClusterId, own.Lineage))]
             : answers;
     }
 

@@ -53,17 +53,17 @@ internal sealed class ForcedRecovery
     private bool MayBeLearner => _applied.Members.GetValueOrDefault(_own) is { IsLearner: true }
         || Pending(ConfChangeType.AddLearnerNode).Contains(_own);
 
-    /// <summary>Begins a new history and appends the changes. Returns what it has appended, which is durable.</summary>
+    /// <summary>Begins a new lineage and appends the changes. Returns what it has appended, which is durable.</summary>
     /// <param name="peerUrls">New peer URLs of the member; null keeps them. Required unless it <see cref="IsListed"/>.</param>
-    public (HardState State, Entry[] Entries) Write(WriteAheadLog log, HistoryFile history, Random random,
+    public (HardState State, Entry[] Entries) Write(WriteAheadLog log, LineageFile lineage, Random random,
         IReadOnlyList<string>? peerUrls)
     {
         Entry[] entries = [.. Changes(peerUrls).Select((change, offset) =>
             new Entry(_end.Term, _end.Commit + (ulong)offset + 1, EntryType.ConfChange, RaftWire.Encode(change)))];
         HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
 
-        // The history comes first: after a crash, a changed log must not pass for one of the former cluster.
-        history.Write(History.Recovered(history.Read(), random));
+        // The lineage comes first: after a crash, a changed log must not pass for one of the former cluster.
+        lineage.Write(Lineage.Recovered(lineage.Read(), random));
         log.Append(state, entries);
         log.Sync();
         return (state, entries);

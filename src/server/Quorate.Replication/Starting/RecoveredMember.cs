@@ -39,10 +39,10 @@ public static class RecoveredMember
             recovery = RebuiltLog.Write(files, $"{member}/snap", wal, report, report.LastKnown with { PeerUrls = peerUrls });
         }
 
-        var history = new HistoryFile(files, member);
-        history.Write(report.History);
+        var lineage = new LineageFile(files, member);
+        lineage.Write(report.Lineage);
         WalSnapshot start = WriteAheadLog.Snapshots(files, wal).MaxBy(snapshot => snapshot.Index);
         using WriteAheadLog log = WriteAheadLog.Open(files, wal, start).Log;
-        recovery.Write(log, history, Random.Shared, peerUrls);
+        recovery.Write(log, lineage, Random.Shared, peerUrls);
     }
 }

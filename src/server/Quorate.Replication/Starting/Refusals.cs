@@ -31,7 +31,7 @@ internal static class Refusals
 
     /// <summary>The member would bootstrap an empty cluster, although a peer has restored or recovered data.</summary>
     public static BootstrapException EmptyBesideData(MemberOptions options, string url, RemoteCluster other) =>
-        new($"lineage mismatch: {options.DataDirectory} is empty, but the member at {url} has data of lineage {other.History}")
+        new($"lineage mismatch: {options.DataDirectory} is empty, but the member at {url} has data of lineage {other.Lineage}")
         {
             IsSecondCluster = true,
             Advice = "an empty member would bootstrap a second cluster instead of copying that data. "

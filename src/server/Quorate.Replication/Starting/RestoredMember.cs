@@ -23,7 +23,7 @@ public static class RestoredMember
 
     /// <summary>
     /// Turns the database in a snapshot directory into that of a member of a new cluster: replaces the old members, and creates a
-    /// log that begins with the new ones. It stores the new history beside the snapshot directory; members that are restored from
+    /// log that begins with the new ones. It stores the new lineage beside the snapshot directory; members that are restored from
     /// the same state with the same options get the same one.
     /// </summary>
     /// <param name="own">The id of the restored member.</param>
@@ -70,8 +70,8 @@ public static class RestoredMember
 
             // The amount of the bump is part of the current revision.
             byte[] digest = StateDigest.Of(backend, [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)]);
-            new HistoryFile(files, DurableDirectories.ParentOf(snapshotDirectory))
-                .Write(History.Restored(digest));
+            new LineageFile(files, DurableDirectories.ParentOf(snapshotDirectory))
+                .Write(Lineage.Restored(digest));
         }
 
         var metadata = new Metadata { NodeID = own, ClusterID = cluster };

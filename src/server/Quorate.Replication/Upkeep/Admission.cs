@@ -45,7 +45,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     /// only later that an older cluster with the same id counts on it. After a restart, its view may be old until it is ready.
     /// </summary>
     private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 }
-        && (local.IsReady || _startedWithoutLeader) && local.History is { Origin: HistoryOrigin.Founded };
+        && (local.IsReady || _startedWithoutLeader) && local.Lineage is { Origin: LineageOrigin.Founded };
 
     /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
     public bool TryHold(Message message)
@@ -132,7 +132,7 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
             {
                 await JudgeFoundingAsync(answer, string.Join(',', urls)).ConfigureAwait(false);
             }
-            else if (answer.IsOf(local.ClusterId, local.History))
+            else if (answer.IsOf(local.ClusterId, local.Lineage))
             {
                 isCleared = !(answer.HasSeenStart(local.Id) && IsNewcomer);
                 if (!isCleared)
@@ -200,6 +200,6 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     {
         ClusterMember[] voters = [.. older.Members.Where(each => !each.IsLearner)];
         PeerAnswer[] answers = await local.AskOthersAsync(voters, local.Ending).ConfigureAwait(false);
-        return answers.Count(each => each.Cluster?.IsOf(older.ClusterId, older.History) == true) >= Majority.Of(voters.Length);
+        return answers.Count(each => each.Cluster?.IsOf(older.ClusterId, older.Lineage) == true) >= Majority.Of(voters.Length);
     }
 }

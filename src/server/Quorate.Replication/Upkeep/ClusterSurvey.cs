@@ -9,10 +9,10 @@ namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
-/// fault and what to do. With one, it learns the cluster's history, if the log has not brought that. It stops an
+/// fault and what to do. With one, it learns the cluster's lineage, if the log has not brought that. It stops an
 /// empty member that has bootstrapped beside a restored one.
 /// </summary>
-internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, Applier applier)
+internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, Applier applier)
 {
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operations/members.md";
@@ -37,7 +37,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
         while (true)
         {
             bool hasLeader = local.LeaderId != 0;
-            bool hasAsked = hasLeader ? await LearnHistoryAsync().ConfigureAwait(false)
+            bool hasAsked = hasLeader ? await LearnLineageAsync().ConfigureAwait(false)
                 : !hadLeader && await ExplainAsync().ConfigureAwait(false);
             hadLeader = hasLeader;
             await YieldToRestoreAsync().ConfigureAwait(false);
@@ -49,7 +49,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     /// <summary>A restored peer may have been silent at the first start. Giving up loses no key until one is written.</summary>
     private async Task YieldToRestoreAsync()
     {
-        bool IsUnused() => local.IsReady && history.Current is { Origin: HistoryOrigin.Founded }
+        bool IsUnused() => local.IsReady && lineage.Current is { Origin: LineageOrigin.Founded }
             && applier.ReplicatedState.Keyspace.Revision == 1;
 
         if (!IsUnused())
@@ -59,7 +59,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
 
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Voters.Where(each => !each.HasPublished), local.Ending)
             .ConfigureAwait(false);
-        if (Array.Find(answers, each => each.Cluster is { History.Origin: HistoryOrigin.Restored } other
+        if (Array.Find(answers, each => each.Cluster is { Lineage.Origin: LineageOrigin.Restored } other
             && other.ForbidsBootstrap(local.ClusterId, _options.PeerUrls)) is { } restored && IsUnused())
         {
             local.Lifetime.Fail("identity", Refusals.EmptyBesideData(_options, restored.Member.PeerUrls[0], restored.Cluster!));
@@ -67,20 +67,20 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     }
 
     /// <summary>Returns false if there was no need to ask.</summary>
-    private async Task<bool> LearnHistoryAsync()
+    private async Task<bool> LearnLineageAsync()
     {
-        if (history.IsComplete || !local.IsReady)
+        if (lineage.IsComplete || !local.IsReady)
         {
             return false;
         }
 
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, local.Ending).ConfigureAwait(false);
         RemoteCluster? leader = answers.FirstOrDefault(each => each.Member.Id == local.LeaderId)?.Cluster;
-        History? found = leader?.ClusterId == local.ClusterId ? leader.History : null;
+        Lineage? found = leader?.ClusterId == local.ClusterId ? leader.Lineage : null;
 
-        // A member that is down, or runs another program, may have a history in its directory.
-        History[] known = [.. answers.Select(each => each.Cluster?.History).Append(history.Current).OfType<History>()];
-        History common = known.MaxBy(each => each.IsComplete) ?? History.Inherited(local.ClusterId);
+        // A member that is down, or runs another program, may have a lineage in its directory.
+        Lineage[] known = [.. answers.Select(each => each.Cluster?.Lineage).Append(lineage.Current).OfType<Lineage>()];
+        Lineage common = known.MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
         if (answers.All(each => each.Cluster is { StandingOfAsker: not null } answer && answer.IsOf(local.ClusterId, common)))
         {
             found = common;
@@ -88,7 +88,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
 
         if (found is not null)
         {
-            applier.Call(() => history.Learn(found));
+            applier.Call(() => lineage.Learn(found));
         }
 
         return true;
@@ -112,7 +112,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
         if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
         {
             // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
-            // may hold the only copy of this history.
+            // may hold the only copy of this lineage.
             _log.Warn("established TCP streaming connection with remote peer, but it refuses this member's history",
                 _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
         }
@@ -134,7 +134,7 @@ internal sealed class ClusterSurvey(MemberContext local, LocalHistory history, A
     {
         if (foreign.ClusterId == local.ClusterId)
         {
-            return $"history mismatch: {url} has lineage {foreign.History}, this member {history.Current}; {History.Advice}";
+            return $"history mismatch: {url} has lineage {foreign.Lineage}, this member {lineage.Current}; {Lineage.Advice}";
         }
 
         string remedy = local.IsRestart

@@ -59,7 +59,7 @@ internal sealed class PeerChecks(MemberContext local)
         answers.Where(each => each is { IsOurs: false, Cluster: not null }).Select(each => new Concern(ConcernKind.OtherCluster,
             each.Member.Id, $"The server at {string.Join(',', each.Member.PeerUrls)} has "
                 + (each.Cluster!.ClusterId == local.ClusterId
-                    ? $"lineage {each.Cluster.History}, and this cluster {local.History}"
+                    ? $"lineage {each.Cluster.Lineage}, and this cluster {local.Lineage}"
                     : $"the data of cluster {each.Cluster.ClusterId:x}")
                 + ". It may hold the only copy of that data. Decide which data you want before you change any member: see "
                 + "docs/operations/runbooks/lineage-mismatch.md")),

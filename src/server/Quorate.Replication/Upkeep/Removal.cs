@@ -207,7 +207,7 @@ internal sealed class Removal(MemberContext local)
     /// the case from a wanted recovery of a removed member's directory. It stops, because only that can be undone.
     /// </summary>
     private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
-        answer is { StandingOfAsker: Standing.Removed, History: { } history } && answer.ClusterId == local.ClusterId
-        && history != local.History && history.Replaces(local.History)
+        answer is { StandingOfAsker: Standing.Removed, Lineage: { } lineage } && answer.ClusterId == local.ClusterId
+        && lineage != local.Lineage && lineage.Replaces(local.Lineage)
         && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
 }

@@ -154,7 +154,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
 
         string? cluster = context.Request.Headers[PeerHeaders.ClusterId].FirstOrDefault();
         if ((!string.IsNullOrEmpty(cluster) && cluster != transport.Identity.ClusterId.ToString("x"))
-            || History.Differ(History.Parse(context.Request.Headers[PeerHeaders.History]), handler.History))
+            || Lineage.Differ(Lineage.Parse(context.Request.Headers[PeerHeaders.Lineage]), handler.Lineage))
         {
             await ErrorAsync(context, 412, "cluster ID mismatch");
             return;

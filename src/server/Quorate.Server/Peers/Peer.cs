@@ -299,16 +299,16 @@ internal sealed class Peer : IAsyncDisposable
             _transport.Handler.ReportRemoved();
         }
 
-        CheckHistory(PeerHeaders.HistoryOf(response));
+        CheckLineage(PeerHeaders.LineageOf(response));
         if (response.StatusCode != expected)
         {
             throw new HttpRequestException($"peer {Id:x} responded with {(int)response.StatusCode}");
         }
     }
 
-    private void CheckHistory(History? history)
+    private void CheckLineage(Lineage? lineage)
     {
-        if (History.Differ(history, _transport.Handler.History) && _transport.RefusesHistory(Id, string.Join(',', Urls), history))
+        if (Lineage.Differ(lineage, _transport.Handler.Lineage) && _transport.RefusesLineage(Id, string.Join(',', Urls), lineage))
         {
             throw new HttpRequestException("history mismatch");
         }
@@ -417,9 +417,9 @@ internal sealed class Peer : IAsyncDisposable
         string end = "EOF";
         try
         {
-            History? history = PeerHeaders.HistoryOf(response);
+            Lineage? lineage = PeerHeaders.LineageOf(response);
             AppendStreamCodec? appends = isAppendStream ? new() : null;
-            await stream.ReceiveAsync(response, (ref bytes) => Deliver(ref bytes, appends, history)).ConfigureAwait(false);
+            await stream.ReceiveAsync(response, (ref bytes) => Deliver(ref bytes, appends, lineage)).ConfigureAwait(false);
         }
         catch (Exception error)
         {
@@ -445,10 +445,10 @@ internal sealed class Peer : IAsyncDisposable
     private static string NameOf(bool isAppendStream) => isAppendStream ? "stream MsgApp v2" : "stream Message";
 
     /// <summary>Passes all complete messages to the member, which handles them in one step.</summary>
-    /// <param name="history">The peer's. This member may learn its own only while the stream is open.</param>
-    private void Deliver(ref ReadOnlySequence<byte> bytes, AppendStreamCodec? appends, History? history)
+    /// <param name="lineage">The peer's. This member may learn its own only while the stream is open.</param>
+    private void Deliver(ref ReadOnlySequence<byte> bytes, AppendStreamCodec? appends, Lineage? lineage)
     {
-        CheckHistory(history);
+        CheckLineage(lineage);
         SetActive();
         long length = bytes.Length;
         ThreadBatch.Begin();

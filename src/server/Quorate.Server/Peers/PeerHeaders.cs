@@ -15,8 +15,8 @@ internal static class PeerHeaders
     /// <summary>The applied index of the member that sends a list of members. etcd's members do not send it.</summary>
     public const string AppliedIndex = "X-Quorate-Applied-Index";
 
-    /// <summary>The history of the sender, beside its cluster id. Members without one do not send it.</summary>
-    public const string History = "X-Quorate-History";
+    /// <summary>The lineage of the sender, beside its cluster id. Members without one do not send it.</summary>
+    public const string Lineage = "X-Quorate-History";
 
     /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
     public const string Standing = "X-Quorate-Standing";
@@ -57,6 +57,6 @@ internal static class PeerHeaders
     public static ulong? ClusterIdOf(HttpResponseMessage response) =>
         NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
 
-    public static Quorate.Replication.Membership.History? HistoryOf(HttpResponseMessage response) =>
-        Quorate.Replication.Membership.History.Parse(TextOf(response, History));
+    public static Quorate.Replication.Membership.Lineage? LineageOf(HttpResponseMessage response) =>
+        Quorate.Replication.Membership.Lineage.Parse(TextOf(response, Lineage));
 }

@@ -102,13 +102,13 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
         }, _ => throw EtcdErrors.TimedOut, cancellation);
     }
 
-    public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, History? history, long revision,
+    public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, Lineage? lineage, long revision,
         CancellationToken cancellation)
     {
         string request = string.Create(CultureInfo.InvariantCulture, $"{{\"revision\":{revision}}}");
         var query = new Query(HttpMethod.Get, "/members/hashkv", s_hashLimit)
         {
-            Headers = [(PeerHeaders.ClusterId, clusterId.ToString("x")), (PeerHeaders.History, history?.ToString())],
+            Headers = [(PeerHeaders.ClusterId, clusterId.ToString("x")), (PeerHeaders.Lineage, lineage?.ToString())],
             Body = ("application/json", Encoding.ASCII.GetBytes(request)),
         };
 
@@ -141,7 +141,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
             Report = ReportHeader.Parse(PeerHeaders.TextOf(response, ReportHeader.Name)),
-            History = PeerHeaders.HistoryOf(response),
+            Lineage = PeerHeaders.LineageOf(response),
             Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),

@@ -162,7 +162,7 @@ public sealed partial class PeerTransport : IPeerTransport
         _queries.PromoteAsync(leader, id, token, cancellation);
 
     public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
-        _queries.GetHashAsync(member, Identity.ClusterId, _handler?.History, revision, cancellation);
+        _queries.GetHashAsync(member, Identity.ClusterId, _handler?.Lineage, revision, cancellation);
 
     public async Task StopAsync()
     {
@@ -195,18 +195,18 @@ public sealed partial class PeerTransport : IPeerTransport
         request.Headers.TryAddWithoutValidation(PeerHeaders.MinClusterVersion, PeerHeaders.LowestCluster);
         request.Headers.TryAddWithoutValidation(PeerHeaders.ClusterId, Identity.ClusterId.ToString("x"));
         request.Headers.TryAddWithoutValidation(PeerHeaders.PeerUrls, string.Join(',', Identity.PeerUrls));
-        if (_handler?.History is { } history)
+        if (_handler?.Lineage is { } lineage)
         {
-            request.Headers.TryAddWithoutValidation(PeerHeaders.History, history.ToString());
+            request.Headers.TryAddWithoutValidation(PeerHeaders.Lineage, lineage.ToString());
         }
 
         return request;
     }
 
-    /// <summary>Whether a peer has another history than this member. If so, logs that at intervals.</summary>
-    internal bool RefusesHistory(ulong peer, string url, History? history)
+    /// <summary>Whether a peer has another lineage than this member. If so, logs that at intervals.</summary>
+    internal bool RefusesLineage(ulong peer, string url, Lineage? lineage)
     {
-        if (!History.Differ(history, Handler.History))
+        if (!Lineage.Differ(lineage, Handler.Lineage))
         {
             return false;
         }
@@ -215,8 +215,8 @@ public sealed partial class PeerTransport : IPeerTransport
         {
             _refusalsLogged[peer] = Time.GetTimestamp();
             Log.Error("refused a member with the same cluster ID but a different lineage", Log.Local,
-                ("local-member-history", Handler.History!.ToString()), ("remote-peer-id", peer.ToString("x")),
-                ("remote-peer-url", url), ("remote-peer-history", history!.ToString()), ("remedy", History.Advice));
+                ("local-member-history", Handler.Lineage!.ToString()), ("remote-peer-id", peer.ToString("x")),
+                ("remote-peer-url", url), ("remote-peer-history", lineage!.ToString()), ("remedy", Lineage.Advice));
         }
 
         return true;

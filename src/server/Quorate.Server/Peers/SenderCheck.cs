@@ -41,7 +41,7 @@ internal sealed class SenderCheck(IPeerHandler handler, PeerTransport transport)
         ulong sender = SenderOf(context);
         if (handler.IsRemoved(sender))
         {
-            // Its messages are dropped anyway. After a forced recovery it has another history, and must still learn to stop.
+            // Its messages are dropped anyway. After a forced recovery it has another lineage, and must still learn to stop.
             return true;
         }
 
@@ -51,7 +51,7 @@ internal sealed class SenderCheck(IPeerHandler handler, PeerTransport transport)
             handler.ReportStranger(sender, urls.Split(','));
         }
 
-        if (transport.RefusesHistory(sender, urls, History.Parse(headers[PeerHeaders.History])))
+        if (transport.RefusesLineage(sender, urls, Lineage.Parse(headers[PeerHeaders.Lineage])))
         {
             await ErrorAsync(context, 412, "history mismatch");
             return false;
@@ -60,11 +60,11 @@ internal sealed class SenderCheck(IPeerHandler handler, PeerTransport transport)
         return true;
     }
 
-    /// <summary>Sets the headers that tell to which cluster and history this member belongs.</summary>
+    /// <summary>Sets the headers that tell to which cluster and lineage this member belongs.</summary>
     public void SetClusterId(HttpContext context)
     {
         context.Response.Headers[PeerHeaders.ClusterId] = transport.Identity.ClusterId.ToString("x");
-        context.Response.Headers[PeerHeaders.History] = handler.History?.ToString();
+        context.Response.Headers[PeerHeaders.Lineage] = handler.Lineage?.ToString();
     }
 
     /// <summary>Lets the transport answer a sender that this member does not know yet, at the URLs in its request.</summary>

@@ -5,7 +5,6 @@ using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Storage.Bolt;
-using Lineage = Quorate.Replication.Membership.History;
 using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Client.Simulation.Joining;
@@ -73,7 +72,7 @@ internal sealed class CarelessRun : IRun
 
     public void Dispose() => _site.Etcd.Stop();
 
-    private static Lineage? LineageOf(Machine host) => host.IsUp ? (host.Member as Member)?.History : null;
+    private static Lineage? LineageOf(Machine host) => host.IsUp ? (host.Member as Member)?.Lineage : null;
 
     private static bool Has(Machine host, ByteString key)
     {
@@ -111,9 +110,9 @@ internal sealed class CarelessRun : IRun
     private void Take(Action step)
     {
         Machine[] empty = [.. Hosts.Where(host => host.Id is null)];
-        bool hasRestored = Hosts.Any(host => LineageOf(host) is { Origin: HistoryOrigin.Restored });
+        bool hasRestored = Hosts.Any(host => LineageOf(host) is { Origin: LineageOrigin.Restored });
         step();
-        World.Expect(_usesJoin || !hasRestored || !empty.Any(host => LineageOf(host) is { Origin: HistoryOrigin.Founded }),
+        World.Expect(_usesJoin || !hasRestored || !empty.Any(host => LineageOf(host) is { Origin: LineageOrigin.Founded }),
             "an empty member bootstraps beside a restored one", string.Join("; ", Hosts));
     }
 

@@ -185,7 +185,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         bool IsRecent(long time) => since <= time && time <= Clock.GetUtcNow().ToUnixTimeMilliseconds();
     }
 
-    private bool HasCopiedAccounts(BackupHistory history, Position end)
+    private bool HasCopiedAccounts(BackupSeries history, Position end)
     {
         Administration read = history.Segments.Reverse()
             .Select(segment => history.TryRead(segment.Name, record => record.Administration is not null))

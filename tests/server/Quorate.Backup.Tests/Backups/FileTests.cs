@@ -31,11 +31,11 @@ public sealed class FileTests
         writer.DropPartialRevision();
         Save();
         Assert.Equal(["c", "b", "a"], writer.Position.Sample.Keys.Select(sampled => sampled.Key.ToStringUtf8()));
-        Assert.Throws<HistoryLostException>(() => writer.Add(Puts((5, "f")), isWhole: true, s_start, 0));
+        Assert.Throws<SeriesLostException>(() => writer.Add(Puts((5, "f")), isWhole: true, s_start, 0));
         writer.Add(Puts((4, "d")), isWhole: true, s_start, 0);
         Save();
 
-        BackupHistory history = BackupCatalog.Load(store).Histories[0];
+        BackupSeries history = BackupCatalog.Load(store).Histories[0];
         Assert.Equal(["2a 3a 3b 3c", "4d"], history.Segments.Select(segment => string.Join(' ', history.Read(segment.Name)
             .SelectMany(record => record.Changes?.Events ?? [])
             .Select(change => $"{change.Kv.ModRevision}{change.Kv.Key.ToStringUtf8()}"))));
@@ -80,7 +80,7 @@ public sealed class FileTests
     {
         await using BackedUpMember member = await StartWithBasesAsync(2, keep: null);
         await member.StopBackupAsync();
-        BackupHistory history = member.Catalog.Histories[0];
+        BackupSeries history = member.Catalog.Histories[0];
         Segment[] needed = [.. history.Segments.Where(segment => segment.Number >= history.Bases[0].Number)];
         foreach (string name in ((Segment[])[needed[0], needed[1], needed.First(each => each.Through > each.After), needed[^1]])
             .Select(segment => segment.Name).Concat(history.Bases.SelectMany(file => (string[])[file.Name, file.InfoName]))
@@ -114,7 +114,7 @@ public sealed class FileTests
     {
         await using BackedUpMember member = await StartWithBasesAsync(3, keep: null);
         await member.StopBackupAsync();
-        BackupHistory history = member.Catalog.Histories[0];
+        BackupSeries history = member.Catalog.Histories[0];
         Damage(history.Bases[2].Name);
         Assert.Contains("the one before it", member.Restore(new()).Notes, StringComparison.Ordinal);
 

@@ -132,7 +132,7 @@ public sealed class LeasesAndUsersTests
         Assert.Equal("", member.Restore(new()).Notes);
 
         // Simulate a backup that saves a put, and then loses its connection before it can fetch the list of users again.
-        BackupHistory history = member.Catalog.Histories[0];
+        BackupSeries history = member.Catalog.Histories[0];
         var (position, time) = history.ReadEnd();
         var pair = new KeyValue { Key = ByteString.CopyFromUtf8("a"), CreateRevision = 2, ModRevision = 2, Version = 1 };
         using (member.Store.Claim())

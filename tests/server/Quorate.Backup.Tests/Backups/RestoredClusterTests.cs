@@ -33,7 +33,7 @@ public sealed class RestoredClusterTests
         Assert.Contains($"revision {last} has the cluster's hash", member.Verify().Findings);
 
         // The temporary databases of "verify" and "undo --from" stay small too.
-        BackupHistory history = member.Catalog.Histories.Single();
+        BackupSeries history = member.Catalog.Histories.Single();
         using (var file = ScratchFile.Create(member.Store, 0))
         using (Backend backend = Backend.Open(file.Files, file.Path))
         {

@@ -71,7 +71,7 @@ public sealed class TimeTests
         await member.Client.PutAsync("a", "1");
         await member.SettleAsync();
         await member.StopBackupAsync();
-        BackupHistory history = member.Catalog.Histories[0];
+        BackupSeries history = member.Catalog.Histories[0];
         long from = history.ReadInfo(history.Bases[0])!.Time, to = history.ReadEnd().Position.CompleteUntil;
         Assert.Equal(("", "a=1"), (member.KeysAt(At(from)), member.KeysAt(At(to))));
         Assert.Contains("has no data for", member.Refusal(At(from - 600_000)), StringComparison.Ordinal);

@@ -38,12 +38,12 @@ public sealed class FenceTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_restored_member_is_fenced_only_by_a_leader_that_names_its_history(bool isGo)
+    public void A_restored_member_is_fenced_only_by_a_leader_that_names_its_lineage(bool isGo)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember old = cluster.Machines.First(machine => !machine.Running.IsLeader);
         SimulatedDisk restored = old.Disk.Copy(1);
-        new HistoryFile(restored.Mount(), "/data/member").Write(History.RestoredElsewhere);
+        new LineageFile(restored.Mount(), "/data/member").Write(Lineage.RestoredElsewhere);
         cluster.Leader.ImitatesGo = isGo;
         cluster.Write(3);
         old.Crash();

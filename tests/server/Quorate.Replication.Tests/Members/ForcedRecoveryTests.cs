@@ -74,16 +74,16 @@ public sealed class ForcedRecoveryTests
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
         cluster.Machines.ForEach(machine => machine.Crash());
-        var lost = new History(HistoryOrigin.Founded, 0, 7);
-        HistoryOf(cluster[0]).Write(lost);
+        var lost = new Lineage(LineageOrigin.Founded, 0, 7);
+        LineageOf(cluster[0]).Write(lost);
         Force(cluster, cluster[0]);
-        History first = HistoryOf(cluster[0]).Read()!;
+        Lineage first = LineageOf(cluster[0]).Read()!;
         Assert.True(first.Replaces(lost));
 
         Force(cluster, cluster[0]);
-        History second = HistoryOf(cluster[0]).Read()!;
+        Lineage second = LineageOf(cluster[0]).Read()!;
         Assert.True(second.Replaces(lost));
-        Assert.True(History.Differ(first, second));
+        Assert.True(Lineage.Differ(first, second));
     }
 
     /// <summary>
@@ -118,10 +118,10 @@ public sealed class ForcedRecoveryTests
         Assert.True(old.WasRemoved);
     }
 
-    private static HistoryFile HistoryOf(VirtualMember machine)
+    private static LineageFile LineageOf(VirtualMember machine)
     {
         MemberOptions options = machine.Options(joins: false);
-        return new HistoryFile(options.Files, $"{options.DataDirectory}/member");
+        return new LineageFile(options.Files, $"{options.DataDirectory}/member");
     }
 
     /// <summary>Crashes all members, restarts one with --force-new-cluster, and checks that it accepts writes.</summary>

@@ -5,8 +5,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
-/// A member that has lost its data directory must not rejoin under its old member id. Quorate's history id (<see
-/// cref="History"/>) distinguishes clusters that were created separately but have the same cluster id.
+/// A member that has lost its data directory must not rejoin under its old member id. Quorate's lineage id (<see
+/// cref="Lineage"/>) distinguishes clusters that were created separately but have the same cluster id.
 /// </summary>
 public sealed class LostDiskTests
 {
@@ -92,20 +92,20 @@ public sealed class LostDiskTests
     public void Members_can_tell_their_cluster_from_one_that_was_recreated_with_the_same_cluster_id()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
-        History first = Assert.Single(cluster.Machines.Select(machine => machine.Running.History).Distinct())!;
+        Lineage first = Assert.Single(cluster.Machines.Select(machine => machine.Running.Lineage).Distinct())!;
         Assert.True(first.IsComplete);
         cluster[0].Crash();
         cluster[0].Start();
-        Assert.Equal(first, cluster[0].Running.History);
+        Assert.Equal(first, cluster[0].Running.Lineage);
 
         cluster.Machines.ForEach(machine => machine.Wipe());
         cluster.Machines.ForEach(machine => machine.Start());
         cluster.Until(() => cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
 
-        Assert.All(cluster.Machines, machine => Assert.True(History.Differ(first, machine.Running.History)));
+        Assert.All(cluster.Machines, machine => Assert.True(Lineage.Differ(first, machine.Running.Lineage)));
     }
 
-    /// <summary>Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id.</summary>
+    /// <summary>Quorate's extra cluster identifier, the lineage id, distinguishes clusters with the same cluster id.</summary>
     [Fact]
     public void A_follower_that_has_lost_Quorates_extra_cluster_identifier_gets_it_from_the_leader()
     {
@@ -115,15 +115,15 @@ public sealed class LostDiskTests
         follower.Disk.Mount().Delete("/data/member/history");
 
         follower.Start();
-        Assert.Null(follower.Running.History);
+        Assert.Null(follower.Running.Lineage);
 
-        cluster.Until(() => follower.Running.History == cluster.Leader.Running.History);
+        cluster.Until(() => follower.Running.Lineage == cluster.Leader.Running.Lineage);
     }
 
     /// <summary>
-    /// Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id. If the history id
+    /// Quorate's extra cluster identifier, the lineage id, distinguishes clusters with the same cluster id. If the lineage id
     /// files are missing, the members derive a replacement id. They first wait until all members are running, because a stopped
-    /// member might still have the original history id.
+    /// member might still have the original lineage id.
     /// </summary>
     [Fact]
     public void Members_derive_Quorates_extra_cluster_identifier_from_etcds_cluster_id_if_all_of_them_have_lost_it()
@@ -134,21 +134,21 @@ public sealed class LostDiskTests
         cluster[0].Start();
         cluster[1].Start();
         cluster.RunFor(TimeSpan.FromSeconds(30));
-        Assert.All(cluster.RunningMachines, machine => Assert.Null(machine.Running.History));
+        Assert.All(cluster.RunningMachines, machine => Assert.Null(machine.Running.Lineage));
 
         cluster[2].Start();
         cluster.RunFor(TimeSpan.FromSeconds(11));
 
         Assert.All(cluster.Machines,
-            machine => Assert.Equal(History.Inherited(machine.Running.ClusterId), machine.Running.History));
+            machine => Assert.Equal(Lineage.Inherited(machine.Running.ClusterId), machine.Running.Lineage));
     }
 
-    /// <summary>Quorate's extra cluster identifier, the history id, distinguishes clusters with the same cluster id.</summary>
+    /// <summary>Quorate's extra cluster identifier, the lineage id, distinguishes clusters with the same cluster id.</summary>
     [Fact]
     public void A_leader_that_has_lost_Quorates_extra_cluster_identifier_gets_it_from_a_follower()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
-        History? kept = cluster[2].Running.History;
+        Lineage? kept = cluster[2].Running.Lineage;
         cluster.Machines.ForEach(machine => machine.Crash(Simulation.Disks.CrashLoss.None));
         foreach (VirtualMember machine in cluster.Machines[..2])
         {
@@ -161,7 +161,7 @@ public sealed class LostDiskTests
         cluster.RunFor(TimeSpan.FromSeconds(11));
 
         Assert.NotNull(kept);
-        Assert.All(cluster.Machines, machine => Assert.Equal(kept, machine.Running.History));
+        Assert.All(cluster.Machines, machine => Assert.Equal(kept, machine.Running.Lineage));
     }
 
     /// <summary>

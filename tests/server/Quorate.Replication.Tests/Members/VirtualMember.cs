@@ -215,7 +215,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 found.Running.AppliedIndex)
             {
                 Report = found.ImitatesGo ? null : ((IMember)found.Running).Report,
-                History = found.Running.History,
+                Lineage = found.Running.Lineage,
                 SpareBytes = found.Running.Options.Disk?.Announced,
                 Settings = found.Running.Options.SharedSettings,
                 RunsGo = found.ImitatesGo,

@@ -71,7 +71,7 @@ public sealed class LostSnapshotFileTests
             later is { } type ? [new(2, 6, EntryType.ConfChange, RaftWire.Encode(new ConfChange(0, type, 2, default)))] : [];
 
         var view = new ClusterView(1, members, new HashSet<ulong>(), null, null);
-        Assert.Equal(isTrusted, MembershipHistory.IsKnownWithoutDocument(view, snapshot, entries));
+        Assert.Equal(isTrusted, MembershipReplay.IsKnownWithoutDocument(view, snapshot, entries));
     }
 
     [Theory]
@@ -101,6 +101,6 @@ public sealed class LostSnapshotFileTests
         }
 
         var view = new ClusterView(1, members, new HashSet<ulong>(), null, null);
-        Assert.Equal(isTrusted, MembershipHistory.IsKnownWithoutDocument(view, snapshot, entries));
+        Assert.Equal(isTrusted, MembershipReplay.IsKnownWithoutDocument(view, snapshot, entries));
     }
 }

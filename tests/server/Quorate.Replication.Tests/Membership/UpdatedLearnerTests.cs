@@ -41,7 +41,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     {
         ClusterStore cluster = Fill(_backend, storageVersion, SnapshotIndex);
 
-        MembershipHistory.Restore(cluster, _backend, s_snapshot, []);
+        MembershipReplay.Restore(cluster, _backend, s_snapshot, []);
 
         AssertIsLearner(cluster);
     }
@@ -53,7 +53,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     {
         ClusterStore cluster = Fill(_backend, storageVersion, 3);
 
-        MembershipHistory.Restore(cluster, _backend, null,
+        MembershipReplay.Restore(cluster, _backend, null,
         [
             Change(1, ConfChangeType.AddNode, 1, s_stored[0].ToJson()),
             Change(2, ConfChangeType.AddLearnerNode, 2, (s_stored[1] with { IsLearner = true }).ToJson()),
@@ -71,7 +71,7 @@ public sealed class UpdatedLearnerTests : IDisposable
         ClusterStore cluster = Fill(_backend, storageVersion, SnapshotIndex + 1);
         StoreConfiguration(new ConfState { Voters = [1, 2] });
 
-        MembershipHistory.Restore(cluster, _backend, s_snapshot,
+        MembershipReplay.Restore(cluster, _backend, s_snapshot,
             [Change(SnapshotIndex + 1, ConfChangeType.AddNode, 2, [.. """{"id":2,"isPromote":true}"""u8])]);
 
         Assert.Equal([1UL, 2UL], cluster.View.ToConfState().Voters);
@@ -83,7 +83,7 @@ public sealed class UpdatedLearnerTests : IDisposable
     {
         ClusterStore cluster = Fill(_backend, null, SnapshotIndex + 2);
 
-        MembershipHistory.Restore(cluster, _backend, s_snapshot,
+        MembershipReplay.Restore(cluster, _backend, s_snapshot,
         [
             Change(SnapshotIndex + 1, ConfChangeType.UpdateNode, 2, (s_stored[1] with { IsLearner = true }).ToJson()),
             Change(SnapshotIndex + 2, ConfChangeType.AddNode, 2, [.. """{"id":2,"isPromote":true}"""u8]),
@@ -106,7 +106,7 @@ public sealed class UpdatedLearnerTests : IDisposable
             StoreConfiguration(s_snapshot.Metadata.ConfState);
         }
 
-        MembershipHistory.Restore(cluster, _backend, s_snapshot,
+        MembershipReplay.Restore(cluster, _backend, s_snapshot,
             [Change(SnapshotIndex + 1, ConfChangeType.AddNode, 2, [.. """{"id":2,"isPromote":true}"""u8])]);
 
         AssertIsLearner(cluster);
@@ -121,7 +121,7 @@ public sealed class UpdatedLearnerTests : IDisposable
         var second = new ClusterMember(3, ["http://c:2380"], "", [], IsLearner: true);
         cluster.Adopt(new V2Membership(wasAdded ? [.. s_stored, second] : s_stored, [], null));
 
-        MembershipHistory.Restore(cluster, _backend, s_snapshot,
+        MembershipReplay.Restore(cluster, _backend, s_snapshot,
             [Change(SnapshotIndex + 1, ConfChangeType.AddLearnerNode, 3, second.ToJson())]);
 
         Assert.Equal(wasAdded, cluster.View.Members.ContainsKey(3));

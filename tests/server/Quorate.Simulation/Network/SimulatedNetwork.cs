@@ -107,14 +107,14 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
     internal SimulatedTransport? Reach(int from, int to) =>
         IsCut(from, to) || IsCut(to, from) ? null : _endpoints.GetValueOrDefault(to);
 
-    /// <param name="history">
+    /// <param name="lineage">
     /// Identifies the incarnation of the cluster that the sender's data comes from. Creating or restoring a cluster, or
     /// recovering it from quorum loss, starts a new incarnation.
     /// </param>
     /// <param name="mayDouble">
     /// Whether the message may be duplicated. False for a proposal, which a real connection never delivers twice.
     /// </param>
-    internal void Send(int from, int to, byte[] message, History? history, bool mayDouble)
+    internal void Send(int from, int to, byte[] message, Lineage? lineage, bool mayDouble)
     {
         Sent++;
         if (IsCut(from, to) || IsBroken(from, to) || random.NextDouble() < Faults.Drop)
@@ -130,11 +130,11 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
             return;
         }
 
-        Carry(from, to, message, history);
+        Carry(from, to, message, lineage);
         if (mayDouble && random.NextDouble() < Faults.Duplicate)
         {
             Duplicated++;
-            Carry(from, to, message, history);
+            Carry(from, to, message, lineage);
         }
     }
 
@@ -202,7 +202,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
         }
     }
 
-    private void Carry(int from, int to, byte[] message, History? history)
+    private void Carry(int from, int to, byte[] message, Lineage? lineage)
     {
         TimeSpan at = scheduler.Now + Delay(), sent = scheduler.Now;
         bool isHeldUp = random.NextDouble() < Faults.HoldUp;
@@ -224,7 +224,7 @@ public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timelin
             bool isForgotten = isHeldUp && sent < _lateUntil;
             if (!IsCut(from, to) && !isForgotten && _endpoints.TryGetValue(to, out SimulatedTransport? transport))
             {
-                transport.Receive(from, RaftWire.DecodeMessage(message), history);
+                transport.Receive(from, RaftWire.DecodeMessage(message), lineage);
             }
             else
             {

@@ -99,7 +99,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 && !(message.Entries.Count > 0 && _network.LosesEntriesOf == machine.Number)
                 && _peers.TryGetValue(message.To, out int to))
             {
-                _network.Send(machine.Number, to, RaftWire.Encode(message), History,
+                _network.Send(machine.Number, to, RaftWire.Encode(message), Lineage,
                     mayDouble: message.Type != MessageType.Prop);
                 if (_network.Reach(machine.Number, to) is null)
                 {
@@ -125,7 +125,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
 
         byte[] encoded = RaftWire.Encode(message);
-        History? history = History;
+        Lineage? lineage = Lineage;
         TimeSpan deadline = cluster.Scheduler.Now + s_timeout;
         if (IsHung())
         {
@@ -135,12 +135,12 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
         _network.Deliver(machine.Number, to, (int)content.Length, target =>
         {
-            bool taken = target is not null && target.ReceiveSnapshot(encoded, content.ToArray(), history);
+            bool taken = target is not null && target.ReceiveSnapshot(encoded, content.ToArray(), lineage);
             machine.Post(() => IfStarted(_handler, handler => handler.ReportSnapshot(message.To, failed: !taken)));
         });
 
         // A snapshot whose response was lost is sent again, and may arrive after the receiver has applied later entries.
-        _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), history));
+        _network.DeliverAgain(machine.Number, to, target => target?.ReceiveSnapshot(encoded, content.ToArray(), lineage));
 
         bool IsHung() => _network.IsHung(machine.Number) || _network.IsHung(to) || cluster.Machines[to] is { HasHungDisk: true };
 
@@ -313,7 +313,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     private bool IsPaused => machine.IsPaused;
 
-    private History? History => _handler?.History;
+    private Lineage? Lineage => _handler?.Lineage;
 
     internal void Stop()
     {
@@ -321,7 +321,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         _network.Detach(machine.Number);
     }
 
-    internal void Receive(int from, Message message, History? history)
+    internal void Receive(int from, Message message, Lineage? lineage)
     {
         // A server rejects messages that are addressed to another member or that come from a removed one (spec 08 §3.3).
         if (!IsStopped && _handler is { } handler && machine.Member is { } member && message.To == member.Id)
@@ -332,7 +332,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 return;
             }
 
-            if (History.Differ(history, History))
+            if (Lineage.Differ(lineage, Lineage))
             {
                 return;
             }
@@ -357,7 +357,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             ? null
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
             {
-                History = History,
+                Lineage = Lineage,
                 Report = own is { IsReady: true, LeaderId: not 0 } ? null
                 : new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
                 StandingOfAsker = standing,
@@ -381,11 +381,11 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
     }
 
-    private bool ReceiveSnapshot(byte[] encoded, byte[] database, History? history)
+    private bool ReceiveSnapshot(byte[] encoded, byte[] database, Lineage? lineage)
     {
         Message message = RaftWire.DecodeMessage(encoded);
         if (IsStopped || _handler is not { } handler || machine.Member?.Id != message.To || handler.IsRemoved(message.From)
-            || History.Differ(history, History))
+            || Lineage.Differ(lineage, Lineage))
         {
             return false;
         }
@@ -437,7 +437,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     private SimulatedTransport? Reach(ulong id) =>
         !IsStopped && _peers.TryGetValue(id, out int to) && _network.Reach(machine.Number, to) is { } peer
-        && !History.Differ(peer.History, History) && (!machine.UsesJoin || peer.Member?.Id == id)
+        && !Lineage.Differ(peer.Lineage, Lineage) && (!machine.UsesJoin || peer.Member?.Id == id)
             ? peer
             : null;
 

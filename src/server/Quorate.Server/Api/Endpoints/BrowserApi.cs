@@ -19,7 +19,7 @@ internal sealed class BrowserApi
     private readonly ServiceContext _services;
     private readonly ConsolePages _pages;
     private readonly ConsoleBackend _backend;
-    private readonly MemberHistory _history;
+    private readonly MemberTimeline _timeline;
 
     private BrowserApi(ServiceContext services, GrpcDispatcher dispatcher)
     {
@@ -27,7 +27,7 @@ internal sealed class BrowserApi
         _pages = new ConsolePages(services.Options.Console,
             () => services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
         _backend = new ConsoleBackend(services, dispatcher);
-        _history = new MemberHistory(services.Member);
+        _timeline = new MemberTimeline(services.Member);
     }
 
     /// <summary>Null if the server was started with --console=false.</summary>
@@ -68,9 +68,9 @@ internal sealed class BrowserApi
         context.Response.Headers.CacheControl = "no-store";
         ReadOnlyMemory<byte> json = path switch
         {
-            "/quorate/load" => _history.LoadJson(caller, HotPrefixes()),
+            "/quorate/load" => _timeline.LoadJson(caller, HotPrefixes()),
             "/quorate/verdict" => Encoding.UTF8.GetBytes(VerdictJson.Of(_services.Member.Verdict).ToJsonString()),
-            _ => _history.RevisionsJson(),
+            _ => _timeline.RevisionsJson(),
         };
         await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
         return true;

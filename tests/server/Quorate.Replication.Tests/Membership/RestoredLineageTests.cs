@@ -12,20 +12,20 @@ using Quorate.Storage.Schema;
 namespace Quorate.Replication.Tests.Membership;
 
 /// <summary>
-/// A history id tells apart clusters that have the same cluster id but different data. Two restored members must get the same
-/// history id if, and only if, their snapshots hold the same state and they were restored with the same options.
+/// A lineage id tells apart clusters that have the same cluster id but different data. Two restored members must get the same
+/// lineage id if, and only if, their snapshots hold the same state and they were restored with the same options.
 /// </summary>
-public sealed class RestoredHistoryTests
+public sealed class RestoredLineageTests
 {
     private const string Snapshots = "/data/member/snap";
 
     [Fact]
     public void Members_restored_from_different_snapshot_files_with_the_same_data_count_as_one_cluster()
     {
-        History history = Restore(WithOldRevisions);
-        Assert.Equal(HistoryOrigin.Restored, history.Origin);
-        Assert.Equal(history, Restore(Compacted, own: 2));
-        Assert.Equal(history, Restore(backend =>
+        Lineage lineage = Restore(WithOldRevisions);
+        Assert.Equal(LineageOrigin.Restored, lineage.Origin);
+        Assert.Equal(lineage, Restore(Compacted, own: 2));
+        Assert.Equal(lineage, Restore(backend =>
         {
             WithOldRevisions(backend);
             backend.SetConsistentIndex(99, 4);
@@ -49,7 +49,7 @@ public sealed class RestoredHistoryTests
             backend => backend.Put(Buckets.AuthRoles, [1], [1]),
             backend => backend.Put(Buckets.Auth, [.. "authEnabled"u8], [1]),
         ];
-        History[] histories =
+        Lineage[] lineages =
         [
             .. changes.Select(change => Restore(backend =>
             {
@@ -60,7 +60,7 @@ public sealed class RestoredHistoryTests
             Restore(WithOldRevisions, bump: 11),
             Restore(WithOldRevisions, members: 3),
         ];
-        Assert.Distinct(histories);
+        Assert.Distinct(lineages);
     }
 
     [Fact]
@@ -115,7 +115,7 @@ public sealed class RestoredHistoryTests
         return files;
     }
 
-    private static History Restore(Action<Backend> fill, ulong own = 1, long bump = 0, int members = 2)
+    private static Lineage Restore(Action<Backend> fill, ulong own = 1, long bump = 0, int members = 2)
     {
         IFileSystem files = Mount();
         using (Backend backend = Backend.Open(files, $"{Snapshots}/db"))
@@ -127,6 +127,6 @@ public sealed class RestoredHistoryTests
         RestoredMember.Write(files, Snapshots, "/data/member/wal", own,
             Enumerable.Range(1, members).Select(id => new ClusterMember((ulong)id, [$"http://m{id}:2380"], $"m{id}", [], false)),
             bump, (_, _) => { });
-        return new HistoryFile(files, "/data/member").Read()!;
+        return new LineageFile(files, "/data/member").Read()!;
     }
 }

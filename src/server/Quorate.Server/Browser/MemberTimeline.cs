@@ -12,7 +12,7 @@ namespace Quorate.Server.Browser;
 /// The member's last hour for plots, and the times of its revisions for a day: so a browser needs no other program that records
 /// them. Nothing of it is on the disk.
 /// </summary>
-internal sealed class MemberHistory
+internal sealed class MemberTimeline
 {
     private const string TaskName = "load-samples";
 
@@ -32,10 +32,10 @@ internal sealed class MemberHistory
     private long _lastRevision;
     private int _steps;
 
-    public MemberHistory(IMember member)
+    public MemberTimeline(IMember member)
     {
         _member = member;
-        _timer = member.Options.Time.CreateTimer(static state => ((MemberHistory)state!).Tick(), this, TimeSpan.Zero, s_step);
+        _timer = member.Options.Time.CreateTimer(static state => ((MemberTimeline)state!).Tick(), this, TimeSpan.Zero, s_step);
         member.Options.Supervisor.Observe(TaskName, member.Stopped.ContinueWith(_ => _timer.Dispose(), TaskScheduler.Default));
     }
 

@@ -13,7 +13,7 @@ namespace Quorate.Replication.Membership;
 /// §7, §13.3). Roles come from Raft's configuration: after an update of its URLs, old patch releases store a learner as a voter,
 /// in the document and in the database, while their Raft keeps it a learner (spec 04 §8.6).
 /// </summary>
-internal static class MembershipHistory
+internal static class MembershipReplay
 {
     /// <summary>Reads the membership again after the database of a received snapshot was installed.</summary>
     public static void Reload(ClusterStore cluster, Backend backend, Snapshot snapshot)

@@ -7,7 +7,7 @@ namespace Quorate.Backup.Archive;
 /// A part of a cluster's history without a gap, as one listing shows it: base snapshots, and segments with the changes. Each
 /// revision from the first base on can be restored.
 /// </summary>
-internal sealed class BackupHistory
+internal sealed class BackupSeries
 {
     /// <summary>So many segments are requested at once, since each request to an object store takes its time.</summary>
     private const int OpenedAhead = 8;
@@ -18,12 +18,12 @@ internal sealed class BackupHistory
     private readonly int _lastSegment;
     private bool? _isAccepted;
 
-    /// <param name="files">The stored length of each file, by its name within the history.</param>
-    public BackupHistory(IBackupStore store, int number, IReadOnlyDictionary<string, long> files)
+    /// <param name="files">The stored length of each file, by its name within the series.</param>
+    public BackupSeries(IBackupStore store, int number, IReadOnlyDictionary<string, long> files)
     {
         (Store, Number, Files) = (store, number, files);
 
-        // A history that has expired as a whole leaves only its mark, which need not be read.
+        // A series that has expired as a whole leaves only its mark, which need not be read.
         Expiries = [.. files.Keys.Select(ParseExpiry).OfType<Expiry>().Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
         Current = [.. files.Keys.Where(name => Expiries is not [.., var last] || !last.Covers(name))];
@@ -64,7 +64,7 @@ internal sealed class BackupHistory
     /// <summary>The number of the last segment that was written, as far as any file tells.</summary>
     public int LastNumber { get; }
 
-    /// <summary>Whether the operator has said that this history replaces those before it.</summary>
+    /// <summary>Whether the operator has said that this series replaces those before it.</summary>
     public bool IsAccepted => _isAccepted ??= Files.ContainsKey(FileNames.Accepted) && IsGenuine(FileNames.Accepted);
 
     /// <summary>The last revision that is here, in a segment or in a base.</summary>
@@ -87,8 +87,8 @@ internal sealed class BackupHistory
 
     public string PathOf(string name) => Store.PathOf($"{Name}/{name}");
 
-    /// <summary>The history as it was before the segment after one with a number was written.</summary>
-    public BackupHistory Until(int number) => new(Store, Number, Files.Where(file => FileNames.Parse(file.Key) switch
+    /// <summary>The series as it was before the segment after one with a number was written.</summary>
+    public BackupSeries Until(int number) => new(Store, Number, Files.Where(file => FileNames.Parse(file.Key) switch
     {
         (FileNames.Changes, [_, _, var own, _, _]) => own <= number,
         (FileNames.Stopped, [var own]) => own <= number,

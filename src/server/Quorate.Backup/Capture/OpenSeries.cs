@@ -4,10 +4,10 @@ using Quorate.Backup.Archive.Records;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// The history that a backup appends to, including queued segments. It is kept in memory, so that the backup can move to another
+/// The series that a backup appends to, including queued segments. It is kept in memory, so that the backup can move to another
 /// member while the store is unavailable.
 /// </summary>
-internal sealed class OpenHistory(BackupHistory stored, FileHead head, Position end, RunReport report)
+internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position end, RunReport report)
 {
     private readonly Lock _gate = new();
     private long _savedUntil = end.CompleteUntil;
@@ -65,7 +65,7 @@ internal sealed class OpenHistory(BackupHistory stored, FileHead head, Position 
         }
     }
 
-    private static SavedBase Describe(BackupHistory stored, BaseFile file) =>
+    private static SavedBase Describe(BackupSeries stored, BaseFile file) =>
         new(file, stored.ReadInfo(file) is { } info ? Stamp.Of(info) : null);
 
     /// <summary>Changes count as saved only if there is a base snapshot to apply them to.</summary>

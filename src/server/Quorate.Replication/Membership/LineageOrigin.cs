@@ -1,7 +1,7 @@
 namespace Quorate.Replication.Membership;
 
-/// <summary>How a <see cref="History"/> began.</summary>
-internal enum HistoryOrigin
+/// <summary>How a <see cref="Lineage"/> began.</summary>
+internal enum LineageOrigin
 {
     /// <summary>Members started with empty data directories.</summary>
     Founded,
@@ -12,6 +12,6 @@ internal enum HistoryOrigin
     /// <summary>One member was made a cluster of its own, after a lost quorum.</summary>
     Recovered,
 
-    /// <summary>The cluster began under etcd or an older Quorate, and none of its members had a history.</summary>
+    /// <summary>The cluster began under etcd or an older Quorate, and none of its members had a lineage.</summary>
     Inherited,
 }

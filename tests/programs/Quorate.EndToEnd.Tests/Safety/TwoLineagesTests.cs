@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// them apart by a history ID in the file member/history, and must never let their members form one cluster.
 /// </summary>
 [Long]
-public sealed class TwoHistoriesTests
+public sealed class TwoLineagesTests
 {
     private const string Refused = "refused a member with the same cluster ID but a different lineage";
 

@@ -10,18 +10,18 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Verification;
 
 /// <summary>
-/// Reads every byte of a history, checks that no file is missing, and compares what a restore would make with the hashes that
+/// Reads every byte of a series, checks that no file is missing, and compares what a restore would make with the hashes that
 /// the cluster has told.
 /// </summary>
-internal sealed class HistoryCheck
+internal sealed class SeriesCheck
 {
-    private readonly BackupHistory _history;
+    private readonly BackupSeries _series;
     private readonly ShowProgress _progress;
     private readonly List<string> _faults = [];
     private readonly List<ClusterHash> _hashes = [];
     private readonly HashSet<string> _namedBases = [];
 
-    private HistoryCheck(BackupHistory history, ShowProgress progress) => (_history, _progress) = (history, progress);
+    private SeriesCheck(BackupSeries series, ShowProgress progress) => (_series, _progress) = (series, progress);
 
     /// <summary>A message for each damaged file, each gap and each hash that differs.</summary>
     public IReadOnlyList<string> Faults => [.. _faults.Distinct()];
@@ -30,21 +30,21 @@ internal sealed class HistoryCheck
     public long MatchedRevision { get; private set; }
 
     /// <exception cref="IOException">The store fails, or there is no room for a temporary database.</exception>
-    public static HistoryCheck Run(BackupHistory history, ShowProgress progress)
+    public static SeriesCheck Run(BackupSeries series, ShowProgress progress)
     {
-        var check = new HistoryCheck(history, progress);
+        var check = new SeriesCheck(series, progress);
         check.CheckSegments();
-        HashSet<string> done = [.. history.Segments.Select(segment => segment.Name), .. history.Bases.Select(file => file.Name)];
-        foreach (string name in history.Current.Where(name => !done.Contains(name) && IsOfRecords(name)))
+        HashSet<string> done = [.. series.Segments.Select(segment => segment.Name), .. series.Bases.Select(file => file.Name)];
+        foreach (string name in series.Current.Where(name => !done.Contains(name) && IsOfRecords(name)))
         {
-            check.Try(() => _ = history.Read(name).Count());
+            check.Try(() => _ = series.Read(name).Count());
         }
 
         check._faults.AddRange(check._namedBases
-            .Where(name => name.Length > 0 && !history.Files.ContainsKey(name)
-                && !history.Expiries.Any(expiry => expiry.Covers(name)))
-            .Select(name => $"{history.PathOf(name)} is missing"));
-        for (int index = 0; index < history.Bases.Count; index++)
+            .Where(name => name.Length > 0 && !series.Files.ContainsKey(name)
+                && !series.Expiries.Any(expiry => expiry.Covers(name)))
+            .Select(name => $"{series.PathOf(name)} is missing"));
+        for (int index = 0; index < series.Bases.Count; index++)
         {
             check.Try(() => check.CheckBase(index));
         }
@@ -69,35 +69,35 @@ internal sealed class HistoryCheck
 
     private void CheckSegments()
     {
-        if (_history.MissingEnd is { } missing)
+        if (_series.MissingEnd is { } missing)
         {
-            _faults.Add($"{_history.Path}: {missing}");
+            _faults.Add($"{_series.Path}: {missing}");
         }
 
         // Only the segments from the first base snapshot on are needed.
-        BaseFile first = _history.Bases is [var oldest, ..] ? oldest : new BaseFile(long.MaxValue, _history.LastNumber);
+        BaseFile first = _series.Bases is [var oldest, ..] ? oldest : new BaseFile(long.MaxValue, _series.LastNumber);
         (long revision, int number) = (first.Revision, Math.Max(first.Number - 1, 0));
-        long total = _history.Segments.Sum(segment => _history.Files[segment.Name]), done = 0;
-        foreach ((Segment segment, IEnumerable<Record> records) in _history.Read(_history.Segments))
+        long total = _series.Segments.Sum(segment => _series.Files[segment.Name]), done = 0;
+        foreach ((Segment segment, IEnumerable<Record> records) in _series.Read(_series.Segments))
         {
             if (segment.After > revision)
             {
-                _faults.Add($"{_history.Path}: gap: revisions {revision + 1} to {segment.After} are missing");
+                _faults.Add($"{_series.Path}: gap: revisions {revision + 1} to {segment.After} are missing");
             }
             else if (segment.Number > number + 1)
             {
-                _faults.Add($"{_history.Path}: gap: segments before {segment.Name} are missing");
+                _faults.Add($"{_series.Path}: gap: segments before {segment.Name} are missing");
             }
 
             (revision, number) = (Math.Max(revision, segment.Through), Math.Max(number, segment.Number));
             Try(() => CheckSegment(segment, records));
-            _progress($"reading the segments of {_history.Name}", done += _history.Files[segment.Name], total);
+            _progress($"reading the segments of {_series.Name}", done += _series.Files[segment.Name], total);
         }
     }
 
     private void CheckSegment(Segment segment, IEnumerable<Record> records)
     {
-        string path = _history.PathOf(segment.Name);
+        string path = _series.PathOf(segment.Name);
         long revision = segment.After;
         var others = new List<Record>();
         foreach (Record record in records)
@@ -115,7 +115,7 @@ internal sealed class HistoryCheck
             }
         }
 
-        if (others is not [{ Head: { } head }, ..] || head.ClusterId != _history.Head.ClusterId || head.After != segment.After
+        if (others is not [{ Head: { } head }, ..] || head.ClusterId != _series.Head.ClusterId || head.After != segment.After
             || revision != segment.Through)
         {
             throw new DamagedBackupException(path, "it is from another cluster, or its revisions do not match its name");
@@ -127,15 +127,15 @@ internal sealed class HistoryCheck
 
     private void CheckBase(int index)
     {
-        BaseFile file = _history.Bases[index];
-        string path = _history.PathOf(file.Name);
-        if (!_history.Files.ContainsKey(file.InfoName))
+        BaseFile file = _series.Bases[index];
+        string path = _series.PathOf(file.Name);
+        if (!_series.Files.ContainsKey(file.InfoName))
         {
-            _faults.Add($"{_history.PathOf(file.InfoName)} is missing: when the snapshot was taken is unknown");
+            _faults.Add($"{_series.PathOf(file.InfoName)} is missing: when the snapshot was taken is unknown");
         }
 
-        using var scratch = ScratchFile.Create(_history.Store, SnapshotContent.SizeOf(_history, file));
-        SnapshotContent.Copy(_history, file, scratch.Stream, _progress);
+        using var scratch = ScratchFile.Create(_series.Store, SnapshotContent.SizeOf(_series, file));
+        SnapshotContent.Copy(_series, file, scratch.Stream, _progress);
         _progress($"checking {file.Name}");
         try
         {
@@ -149,7 +149,7 @@ internal sealed class HistoryCheck
             }
 
             // The first hash after the next base covers all changes that are restored from this one.
-            long next = index + 1 < _history.Bases.Count ? _history.Bases[index + 1].Revision : long.MaxValue;
+            long next = index + 1 < _series.Bases.Count ? _series.Bases[index + 1].Revision : long.MaxValue;
             ClusterHash[] usable =
                 [.. _hashes.Where(hash => hash.Revision >= file.Revision && Math.Max(hash.CompactRevision, 0) >= compacted)];
             if ((usable.FirstOrDefault(hash => hash.Revision >= next) ?? usable.LastOrDefault()) is { } chosen)
@@ -167,7 +167,7 @@ internal sealed class HistoryCheck
     {
         try
         {
-            ChangeReplay.Run(_history, file, expected.Revision, keptFrom: expected.CompactRevision, backend, null, _progress);
+            ChangeReplay.Run(_series, file, expected.Revision, keptFrom: expected.CompactRevision, backend, null, _progress);
         }
         catch (DamagedBackupException) when (_faults.Count > 0)
         {
@@ -184,7 +184,7 @@ internal sealed class HistoryCheck
         }
         else if (hash is not null)
         {
-            _faults.Add($"{_history.PathOf(file.Name)} and the changes after it have the hash {hash} at revision "
+            _faults.Add($"{_series.PathOf(file.Name)} and the changes after it have the hash {hash} at revision "
                 + $"{expected.Revision}, but the cluster had {expected.Hash}: "
                 + "they are from different cluster lineages, or a member had wrong data");
         }

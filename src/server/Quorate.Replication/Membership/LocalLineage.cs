@@ -1,0 +1,37 @@
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Membership;
+
+/// <summary>
+/// The lineage of the local member, which can only become more complete. Only the applier thread changes it; any thread may read
+/// it.
+/// </summary>
+internal sealed class LocalLineage(LineageFile file)
+{
+    private volatile Lineage? _current = file.Read();
+
+    /// <summary>Null if the member has none, as in a data directory from etcd.</summary>
+    public Lineage? Current => _current;
+
+    public bool IsComplete => _current is { IsComplete: true };
+
+    /// <summary>Completes the lineage if an entry, which is about to be applied, is the first to publish a member.</summary>
+    public void ObservePublication(ClusterView before, ReadOnlySpan<byte> entry)
+    {
+        if (_current is { IsComplete: false } begun && before.Removed.Count == 0
+            && !before.Members.Values.Any(member => member.HasPublished))
+        {
+            Learn(begun.Complete(entry));
+        }
+    }
+
+    /// <summary>Stores a lineage if it says more than the present one, and does not contradict it.</summary>
+    public void Learn(Lineage lineage)
+    {
+        if (!IsComplete && lineage != _current && !Lineage.Differ(_current, lineage))
+        {
+            file.Write(lineage);
+            _current = lineage;
+        }
+    }
+}
