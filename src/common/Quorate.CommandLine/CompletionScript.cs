@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Quorate.CommandLine;
 
 /// <summary>
-/// Generates scripts with which shells complete commands and flags (spec 07 §11.3). The scripts contain all words, so the shell
-/// need not start the program.
+/// Generates scripts with which shells complete commands, flags and their values (spec 07 §11.3). The scripts contain all words,
+/// so the shell need not start the program.
 /// </summary>
 public static class CompletionScript
 {
@@ -20,29 +20,30 @@ public static class CompletionScript
 
         // For each path of words, collect the words that may follow: sub-commands, or the flags of a complete command.
         string globals = Flags(table.GlobalFlags());
-        var words = new SortedDictionary<string, string>(StringComparer.Ordinal)
-        {
-            [""] = string.Join(' ', table.Commands.Select(command => command.Words[0]).Distinct().Order(StringComparer.Ordinal)),
-        };
+        var words = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        List<(string Start, string Words)> values = [];
         foreach (T command in table.Commands)
         {
             var own = new FlagSet();
             command.Flags(own);
             words[command.Path] = Flags(own);
-            if (command.Words.Length > 1)
+            values.AddRange(ValuesOf(own, $"{command.Path} "));
+            for (int depth = 0; depth < command.Words.Length; depth++)
             {
-                string group = command.Words[0];
-                words[group] = (words.GetValueOrDefault(group, "") + " " + command.Words[1]).Trim();
+                string[] group = command.Words[..depth];
+                words[string.Join(' ', group)] = string.Join(' ',
+                    table.Under(group).Select(each => each.Words[group.Length]).Distinct().Order(StringComparer.Ordinal));
             }
         }
 
+        values.AddRange(ValuesOf(table.GlobalFlags(), ""));
         words["completion"] = (words.GetValueOrDefault("completion", "") + " bash fish powershell zsh").Trim();
         return arguments[0] switch
         {
-            "bash" => Bash(table.Program, globals, words),
-            "zsh" => Zsh(table.Program, globals, words),
-            "fish" => Fish(table.Program, globals, words),
-            "powershell" => PowerShell(table.Program, globals, words),
+            "bash" => Bash(table.Program, globals, words, values),
+            "zsh" => Zsh(table.Program, globals, words, values),
+            "fish" => Fish(table.Program, globals, words, values),
+            "powershell" => PowerShell(table.Program, globals, words, values),
             var other => throw new CommandException(ExitCodes.Error,
                 $"invalid argument {GoText.Quote(other)} for \"{table.Program} completion\""),
         };
@@ -51,13 +52,28 @@ public static class CompletionScript
     private static string Flags(FlagSet flags) =>
         string.Join(' ', flags.All.Select(flag => "--" + flag.Name).Order(StringComparer.Ordinal));
 
-    private static string Bash(string program, string globals, IReadOnlyDictionary<string, string> words) =>
+    /// <summary>The scripts join the flag and the command's words, and take the first entry with which that starts.</summary>
+    private static IEnumerable<(string Start, string Words)> ValuesOf(FlagSet flags, string path) =>
+        from flag in flags.All
+        where flag.Suggestions.Count > 0
+        from name in (string[])(flag.ShortName == '\0' ? [$"--{flag.Name}"] : [$"--{flag.Name}", $"-{flag.ShortName}"])
+        select ($"{name} {path}", string.Join(' ', flag.Suggestions));
+
+    private static string Bash(string program, string globals, IReadOnlyDictionary<string, string> words,
+        IEnumerable<(string Start, string Words)> values) =>
         $$"""
         _{{program}}() {
           local word="${COMP_WORDS[COMP_CWORD]}" path="" words="" each
           for each in "${COMP_WORDS[@]:1:COMP_CWORD-1}"; do
             case " {{Known(words)}} " in *" $each "*) path="${path:+$path }$each" ;; esac
           done
+          local flag="${COMP_WORDS[COMP_CWORD-1]}" value="${word#*=}"
+          case "$word" in -*=*) flag="${word%%=*}" ;; esac
+          if [[ "$flag" == = ]]; then flag="${COMP_WORDS[COMP_CWORD-2]}"; fi
+          case "$flag $path " in
+        {{string.Join('\n', values.Select(each => $"    '{each.Start}'*) words='{each.Words}' ;;"))}}
+          esac
+          if [[ -n "$words" ]]; then COMPREPLY=($(compgen -W "$words" -- "$value")); return; fi
           case "$path" in
         {{Cases(words, "", path => path.Length == 0 ? "\"\"" : $"\"{path}\"|\"{path} \"*", "    {0}) words=\"{1}\" ;;")}}
           esac
@@ -71,7 +87,8 @@ public static class CompletionScript
 
         """;
 
-    private static string Zsh(string program, string globals, IReadOnlyDictionary<string, string> words) =>
+    private static string Zsh(string program, string globals, IReadOnlyDictionary<string, string> words,
+        IEnumerable<(string Start, string Words)> values) =>
         $$"""
         #compdef {{program}}
         _{{program}}() {
@@ -79,6 +96,12 @@ public static class CompletionScript
           for each in ${words[2,CURRENT-1]}; do
             case " {{Known(words)}} " in *" $each "*) typed="${typed:+$typed }$each" ;; esac
           done
+          local flag="${words[CURRENT-1]}"
+          case "${words[CURRENT]}" in -*=*) flag="${words[CURRENT]%%=*}" ;; esac
+          case "$flag $typed " in
+        {{string.Join('\n', values.Select(each => $"    '{each.Start}'*) choices='{each.Words}' ;;"))}}
+          esac
+          if [[ -n "$choices" ]]; then compset -P '*='; compadd -- ${=choices}; return; fi
           case "$typed" in
         {{Cases(words, "", path => path.Length == 0 ? "\"\"" : $"\"{path}\"|\"{path} \"*", "    {0}) choices=\"{1}\" ;;")}}
           esac
@@ -92,7 +115,8 @@ public static class CompletionScript
 
         """;
 
-    private static string Fish(string program, string globals, IReadOnlyDictionary<string, string> words) =>
+    private static string Fish(string program, string globals, IReadOnlyDictionary<string, string> words,
+        IEnumerable<(string Start, string Words)> values) =>
         $$"""
         function __{{program}}_words
           set -l path
@@ -100,6 +124,16 @@ public static class CompletionScript
             contains -- $each {{Known(words)}}; and set -a path $each
           end
           set -l choices
+          set -l flag (commandline -opc)[-1]
+          set -l lead (string match -r -- '^-[^=]*=' (commandline -ct))
+          test -n "$lead"; and set flag (string trim -r -c = -- $lead)
+          switch "flag $flag $path "
+        {{string.Join('\n', values.Select(each => $"    case 'flag {each.Start}*'\n      set choices {each.Words}"))}}
+          end
+          if set -q choices[1]
+            string join \n -- "$lead"$choices
+            return
+          end
           switch "$path"
         {{Cases(words, "", path => path.Length == 0 ? "''" : $"'{path}' '{path} *'",
             "    case {0}\n      set choices (string split -n ' ' -- '{1}')")}}
@@ -115,13 +149,25 @@ public static class CompletionScript
 
         """;
 
-    private static string PowerShell(string program, string globals, IReadOnlyDictionary<string, string> words) =>
+    private static string PowerShell(string program, string globals, IReadOnlyDictionary<string, string> words,
+        IEnumerable<(string Start, string Words)> values) =>
         $$"""
         Register-ArgumentCompleter -Native -CommandName {{program}} -ScriptBlock {
           param($word, $ast, $position)
           $known = '{{Known(words)}}'.Split(' ')
           $path = @($ast.CommandElements | Select-Object -Skip 1 | Where-Object { $_.Extent.EndOffset -lt $position } |
             ForEach-Object { $_.ToString() } | Where-Object { $known -ccontains $_ }) -join ' '
+          $flag = "$($ast.CommandElements | Where-Object { $_.Extent.EndOffset -lt $position } | Select-Object -Last 1)"
+          $lead = ''
+          if ($word -match '^(-[^=]*)=') { $lead = $Matches[0]; $flag = $Matches[1] }
+          $values = switch -Wildcard ("$flag $path ") {
+        {{string.Join('\n', values.Select(each => $"    '{each.Start}*' {{ '{each.Words}'; break }}"))}}
+            default { '' }
+          }
+          if ($values) {
+            return $values.Split(' ') | ForEach-Object { "$lead$_" } | Where-Object { $_ -like "$word*" } |
+              ForEach-Object { [System.Management.Automation.CompletionResult]::new($_) }
+          }
           $words = switch -Wildcard ($path) {
         {{Cases(words, "", path => path, "    '{0}' {{ '{1}'; break }}")}}
         {{Cases(words, "-", path => path, "    '{0} *' {{ '{1}'; break }}")}}

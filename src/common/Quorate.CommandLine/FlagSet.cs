@@ -34,26 +34,41 @@ public sealed class FlagSet
 
     public IEnumerable<Flag> All => _flags.Values;
 
-    public FlagSet Add(string name, Kind kind, string defaultValue, string description, char shortName = '\0')
+    public FlagSet Add(string name, Kind kind, string defaultValue, string description, char shortName = '\0') =>
+        Add(new Flag(name, kind, defaultValue, description, shortName));
+
+    /// <summary>Adds flags. Each replaces an earlier one with the same name.</summary>
+    public FlagSet Add(params IEnumerable<Flag> flags)
     {
-        var flag = new Flag(name, kind, defaultValue, description, shortName);
-        _flags[name] = flag;
-        if (shortName != '\0')
+        foreach (Flag flag in flags)
         {
-            _shorts[shortName] = flag;
+            _flags[flag.Name] = flag;
+            if (flag.ShortName != '\0')
+            {
+                _shorts[flag.ShortName] = flag;
+            }
         }
 
         return this;
     }
 
-    public FlagSet Add(IEnumerable<Flag> flags)
-    {
-        foreach (Flag flag in flags)
-        {
-            Add(flag.Name, flag.Kind, flag.Default, flag.Description, flag.ShortName);
-        }
+    /// <exception cref="CommandException">The value is invalid.</exception>
+    internal T Get<T>(Flag<T> flag) => flag.Read(this);
 
-        return this;
+    internal bool IsSet(Flag flag) => IsSet(flag.Name);
+
+    /// <summary>Returns those of some flags that are set, as arguments for another command line.</summary>
+    internal IEnumerable<string> ToArguments(params IEnumerable<Flag> flags) =>
+        flags.Where(IsSet).Select(flag => $"--{flag.Name}={Text(flag.Name)}");
+
+    /// <summary>Checks the given values against the flags' declarations, before a command starts.</summary>
+    /// <exception cref="CommandException">A value is invalid.</exception>
+    internal void Validate()
+    {
+        foreach (Flag flag in All.Where(IsSet))
+        {
+            flag.Check?.Invoke(this);
+        }
     }
 
     public bool IsSet(string name) => _values.ContainsKey(name);
@@ -61,7 +76,7 @@ public sealed class FlagSet
     public void Set(string name, string value) => _values[name] = value;
 
     /// <summary>Returns the value of a flag, and unsets it; null if it was not set.</summary>
-    internal string? Take(string name) => _values.Remove(name, out string? value) ? value : null;
+    internal string? Take(Flag flag) => _values.Remove(flag.Name, out string? value) ? value : null;
 
     public string Text(string name) => _values.GetValueOrDefault(name, _flags[name].Default);
 
@@ -232,5 +247,14 @@ public sealed class FlagSet
     }
 
     /// <summary>The definition of a flag.</summary>
-    public sealed record Flag(string Name, Kind Kind, string Default, string Description, char ShortName);
+    public sealed record Flag(string Name, Kind Kind, string Default, string Description, char ShortName)
+    {
+        /// <summary>The values that shells complete.</summary>
+        internal IReadOnlyList<string> Suggestions { get; init; } = [];
+
+        internal bool IsRequired { get; init; }
+
+        /// <summary>Throws a <see cref="CommandException"/> if the value has the right syntax, but is not allowed.</summary>
+        internal Action<FlagSet>? Check { get; init; }
+    }
 }

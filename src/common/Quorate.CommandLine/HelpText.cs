@@ -6,15 +6,18 @@ namespace Quorate.CommandLine;
 /// <summary>The help for a program and its commands, as text for the terminal and as a Markdown page.</summary>
 public static class HelpText
 {
+    private static readonly Flag<bool> s_markdown = Flag.Boolean("markdown",
+        "Print the manual of all commands as a Markdown page");
+
     /// <summary>The flags of the command "help".</summary>
     public static void Flags(FlagSet flags) =>
-        flags.Add("markdown", FlagSet.Kind.Boolean, "false", "Print the manual of all commands as a Markdown page");
+        flags.Add(s_markdown);
 
     /// <summary>Returns the output of the command "help".</summary>
     public static string For<T>(CommandTable<T> table, FlagSet flags, IReadOnlyList<string> words)
         where T : CommandEntry
     {
-        if (flags.Boolean("markdown"))
+        if (flags.Get(s_markdown))
         {
             return Manual(table);
         }
@@ -41,8 +44,9 @@ public static class HelpText
         where T : CommandEntry
     {
         string usage = command.Usage.Length == 0 ? "" : " " + command.Usage;
-        HashSet<string> globals = [.. table.GlobalFlags().All.Select(flag => flag.Name)];
-        FlagSet.Flag[] own = [.. table.FlagsOf(command).All.Where(flag => !globals.Contains(flag.Name) || flag.Name == "help")];
+        var flags = new FlagSet();
+        command.Flags(flags);
+        IEnumerable<FlagSet.Flag> own = flags.Add(table.GlobalFlags().All.Where(flag => flag.Name == CommonFlags.Help.Name)).All;
         return $"{command.Description}\n\nUsage:\n  {table.Program} {command.Path}{usage} [flags]\n\n"
             + $"Example:\n  {command.Example}\n\nFlags:\n{Lines(own)}\n{Ending(table)}";
     }

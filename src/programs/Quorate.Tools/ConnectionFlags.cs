@@ -10,56 +10,84 @@ namespace Quorate.Tools;
 
 /// <summary>The flags with which etcdctl and etcdutl reach a cluster (spec 07 §2).</summary>
 /// <param name="askPassword">Supplies the password of a user that was given without one. It is called at most once.</param>
-/// <param name="prefix">The prefix of the flags for TLS and the user, for a command that calls a second cluster.</param>
-internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<string> askPassword, string prefix = "")
+/// <param name="credentials">By default, <see cref="Own"/>.</param>
+internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<string> askPassword,
+    CredentialFlags? credentials = null)
 {
+    public static readonly Flag<IReadOnlyList<string>> EndpointUrls = Flag.Endpoints("endpoints", "127.0.0.1:2379",
+        "Comma-separated client addresses of the members");
+    public static readonly Flag<string> ProfileFile = Flag.Text("profile", "",
+        "File with endpoints, CAs and credentials, from \"etcdctl cluster init\" or \"etcdctl cluster issue\"");
+    public static readonly Flag<string> SecretFile = Flag.Text("cluster-secret", "",
+        "File with the cluster secret, which authenticates the command as root");
+    public static readonly Flag<TimeSpan> DialTimeout = Flag.Duration("dial-timeout", "2s",
+        "Timeout for connecting to a member, where less than 2s counts as 2s. In etcdctl, it also limits authentication");
+    public static readonly Flag<TimeSpan> CommandTimeout = Flag.Duration("command-timeout", "5s",
+        "Timeout for each short request, such as a get or a put");
+    public static readonly Flag<TimeSpan> KeepaliveTime = Flag.Duration("keepalive-time", "2s",
+        "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings");
+    public static readonly Flag<TimeSpan> KeepaliveTimeout = Flag.Duration("keepalive-timeout", "6s",
+        "Close the connection if a ping gets no response within this time");
+    public static readonly Flag<long> MaxRequestBytes = Flag.Bytes("max-request-bytes", 0,
+        "Largest request to send, in bytes; 0 means no limit in the client");
+    public static readonly Flag<long> MaxRecvBytes = Flag.Bytes("max-recv-bytes", 0,
+        "Largest response to accept, in bytes; 0 means no limit");
+    public static readonly Flag<bool> InsecureTransport = Flag.Boolean("insecure-transport",
+        "Connect without TLS, unless an https:// endpoint or another TLS flag is given", initial: true);
+    public static readonly Flag<bool> InsecureDiscovery = Flag.Boolean("insecure-discovery",
+        "Also use endpoints without TLS that --discovery-srv finds", initial: true);
+    public static readonly Flag<bool> InsecureSkipTlsVerify = Flag.Boolean("insecure-skip-tls-verify",
+        "Do not verify the servers' certificates (insecure)");
+    public static readonly Flag<string> Cert = Flag.Text("cert", "", "File with the TLS client certificate");
+    public static readonly Flag<string> Key = Flag.Text("key", "", "File with the private key of the TLS client certificate");
+    public static readonly Flag<string> CaCert = Flag.Text("cacert", "",
+        "File with the CA certificates that verify the servers' certificates");
+    public static readonly Flag<string> AuthJwtToken = Flag.Text("auth-jwt-token", "",
+        "JWT to authenticate with, instead of a user and a password");
+    public static readonly Flag<string> User = Flag.Text("user", "",
+        "User to authenticate as, in the form NAME or NAME:PASSWORD; without a password, etcdctl asks for it");
+    public static readonly Flag<string> Password = Flag.Text("password", "",
+        "Password of the user; --user must then be only the name");
+    public static readonly Flag<string> DiscoverySrv = Flag.Text("discovery-srv", "",
+        "Domain whose DNS SRV records list the endpoints", 'd');
+    public static readonly Flag<string> DiscoverySrvName = Flag.Text("discovery-srv-name", "",
+        "Suffix of the SRV service name, for a domain that has several clusters");
+
+    /// <summary>The credentials for the cluster of --endpoints.</summary>
+    public static readonly CredentialFlags Own = new(ProfileFile, Cert, Key, CaCert, InsecureTransport, User, Password);
+
+    /// <summary>The flags that name files with certificates and keys.</summary>
+    public static readonly IReadOnlyList<FlagSet.Flag> TlsFiles = [ProfileFile, SecretFile, CaCert, Cert, Key];
+
+    private readonly CredentialFlags _names = credentials ?? Own;
     private IReadOnlyList<string>? _discovered;
     private string? _password;
 
     /// <summary>The endpoints of --endpoints, or else those of the profile.</summary>
     public IReadOnlyList<string> Endpoints =>
-        !flags.IsSet("endpoints") && Profile is { } profile ? profile.Endpoints : flags.List("endpoints");
+        !flags.IsSet(EndpointUrls) && Profile is { } profile ? profile.Endpoints : flags.Get(EndpointUrls);
 
     /// <summary>Null without --cluster-secret. A second cluster never gets the secret of the first one.</summary>
     public ReloadingFile<ClusterSecret>? Secret => field ??=
-        prefix.Length == 0 && flags.Text("cluster-secret") is { Length: > 0 } path
+        _names == Own && flags.Get(SecretFile) is { Length: > 0 } path
             ? ReadFiles(() => ClusterSecret.Open(path)) : null;
 
     private Profile? Profile =>
-        field ??= flags.Text(prefix + "profile") is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
+        field ??= flags.Get(_names.Profile) is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
 
     /// <summary>The profile as the source of a certificate, and not only of endpoints.</summary>
     private Profile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
 
     /// <param name="commandTimeout">The default of --command-timeout.</param>
     public static IEnumerable<FlagSet.Flag> Define(string commandTimeout = "5s") => new FlagSet()
-        .Add("endpoints", FlagSet.Kind.Endpoints, "127.0.0.1:2379", "Comma-separated client addresses of the members")
-        .Add("profile", FlagSet.Kind.Text, "",
-            "File with endpoints, CAs and credentials, from \"etcdctl cluster init\" or \"etcdctl cluster issue\"")
-        .Add("cluster-secret", FlagSet.Kind.Text, "", "File with the cluster secret, which authenticates the command as root")
-        .Add("dial-timeout", FlagSet.Kind.Duration, "2s",
-            "Timeout for connecting to a member, where less than 2s counts as 2s. In etcdctl, it also limits authentication")
-        .Add("command-timeout", FlagSet.Kind.Duration, commandTimeout, "Timeout for each short request, such as a get or a put")
-        .Add("keepalive-time", FlagSet.Kind.Duration, "2s",
-            "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings")
-        .Add("keepalive-timeout", FlagSet.Kind.Duration, "6s", "Close the connection if a ping gets no response within this time")
-        .Add("max-request-bytes", FlagSet.Kind.Bytes, "0", "Largest request to send, in bytes; 0 means no limit in the client")
-        .Add("max-recv-bytes", FlagSet.Kind.Bytes, "0", "Largest response to accept, in bytes; 0 means no limit")
-        .Add("insecure-transport", FlagSet.Kind.Boolean, "true",
-            "Connect without TLS, unless an https:// endpoint or another TLS flag is given")
-        .Add("insecure-discovery", FlagSet.Kind.Boolean, "true", "Also use endpoints without TLS that --discovery-srv finds")
-        .Add("insecure-skip-tls-verify", FlagSet.Kind.Boolean, "false", "Do not verify the servers' certificates (insecure)")
-        .Add("cert", FlagSet.Kind.Text, "", "File with the TLS client certificate")
-        .Add("key", FlagSet.Kind.Text, "", "File with the private key of the TLS client certificate")
-        .Add("cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the servers' certificates")
-        .Add("auth-jwt-token", FlagSet.Kind.Text, "", "JWT to authenticate with, instead of a user and a password")
-        .Add("user", FlagSet.Kind.Text, "",
-            "User to authenticate as, in the form NAME or NAME:PASSWORD; without a password, etcdctl asks for it")
-        .Add("password", FlagSet.Kind.Text, "", "Password of the user; --user must then be only the name")
-        .Add("discovery-srv", FlagSet.Kind.Text, "", "Domain whose DNS SRV records list the endpoints", 'd')
-        .Add("discovery-srv-name", FlagSet.Kind.Text, "",
-            "Suffix of the SRV service name, for a domain that has several clusters")
+        .Add(EndpointUrls, ProfileFile, SecretFile, DialTimeout, CommandTimeout.WithDefault(commandTimeout), KeepaliveTime,
+            KeepaliveTimeout, MaxRequestBytes, MaxRecvBytes, InsecureTransport, InsecureDiscovery, InsecureSkipTlsVerify, Cert,
+            Key, CaCert, AuthJwtToken, User, Password, DiscoverySrv, DiscoverySrvName)
         .All;
+
+    /// <summary>Whether the flags name the CAs of the cluster, so that it is not verified with the system's.</summary>
+    public static bool HasOwnAuthorities(FlagSet flags) =>
+        new[] { CaCert, ProfileFile, SecretFile }.Any(file => flags.Get(file).Length > 0);
 
     /// <summary>Returns the environment variable of a flag.</summary>
     public static string Variable(string flag) => "ETCDCTL_" + flag.ToUpperInvariant().Replace('-', '_');
@@ -68,7 +96,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// <exception cref="CommandException">An endpoint is invalid, or the domain has no records.</exception>
     public async Task<IReadOnlyList<string>> FindEndpointsAsync()
     {
-        _discovered ??= flags.Text("discovery-srv") is { Length: > 0 } domain
+        _discovered ??= flags.Get(DiscoverySrv) is { Length: > 0 } domain
             ? await DiscoverAsync(domain).ConfigureAwait(false)
             : [];
         return _discovered.Count > 0 ? _discovered : Endpoints;
@@ -125,31 +153,31 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         {
             Endpoints = endpoints,
             Tls = TlsOf(Secret, () => Credentials),
-            CaFile = flags.Text(prefix + "cacert"),
-            CertFile = flags.Text(prefix + "cert"),
-            KeyFile = flags.Text(prefix + "key"),
-            RequiresTls = !flags.Boolean(prefix + "insecure-transport"),
-            User = flags.Text(prefix + "user"),
-            Password = flags.Text(prefix + "password"),
+            CaFile = flags.Get(_names.CaCert),
+            CertFile = flags.Get(_names.Cert),
+            KeyFile = flags.Get(_names.Key),
+            RequiresTls = !flags.Get(_names.InsecureTransport),
+            User = flags.Get(_names.User),
+            Password = flags.Get(_names.Password),
             AskPassword = () => _password ??= askPassword(),
-            DialTimeout = flags.Duration("dial-timeout"),
-            CallTimeout = flags.Duration("command-timeout"),
-            KeepAliveTime = flags.Duration("keepalive-time"),
-            KeepAliveTimeout = flags.Duration("keepalive-timeout"),
-            MaxSendBytes = flags.Integer("max-request-bytes"),
-            MaxReceiveBytes = flags.Integer("max-recv-bytes"),
+            DialTimeout = flags.Get(DialTimeout),
+            CallTimeout = flags.Get(CommandTimeout),
+            KeepAliveTime = flags.Get(KeepaliveTime),
+            KeepAliveTimeout = flags.Get(KeepaliveTimeout),
+            MaxSendBytes = flags.Get(MaxRequestBytes),
+            MaxReceiveBytes = flags.Get(MaxRecvBytes),
             Proxies = proxies,
         };
 
         // A second cluster gets neither the token of the first one nor its exceptions from verification.
-        settings = prefix.Length > 0 ? settings : settings with
+        settings = _names != Own ? settings : settings with
         {
-            Token = flags.Text("auth-jwt-token"),
-            SkipsVerification = flags.Boolean("insecure-skip-tls-verify"),
-            AlternativeName = flags.Boolean("insecure-discovery") ? "" : flags.Text("discovery-srv"),
+            Token = flags.Get(AuthJwtToken),
+            SkipsVerification = flags.Get(InsecureSkipTlsVerify),
+            AlternativeName = flags.Get(InsecureDiscovery) ? "" : flags.Get(DiscoverySrv),
         };
         return settings is { Tls: null } or { CaFile: "", CertFile: "", KeyFile: "", SkipsVerification: false } ? settings
-            : throw CommandException.BadArguments($"--{(Secret is null ? prefix + "profile" : "cluster-secret")} provides the "
+            : throw CommandException.BadArguments($"--{(Secret is null ? _names.Profile : SecretFile).Name} provides the "
                 + "certificates: remove the other TLS flags, and variables such as ETCDCTL_CACERT");
     }
 
@@ -158,7 +186,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         IReadOnlyList<ServiceTarget> targets;
         try
         {
-            targets = await ServiceDiscovery.FindClientsAsync(domain, flags.Text("discovery-srv-name"), CancellationToken.None)
+            targets = await ServiceDiscovery.FindClientsAsync(domain, flags.Get(DiscoverySrvName), CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (SocketException error)
@@ -171,7 +199,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         {
             // As in the original etcdctl, the name ends with a dot, which marks it as complete.
             string endpoint = (target with { Host = $"{target.Host}." }).Url;
-            if (flags.Boolean("insecure-discovery") || target.IsSecure)
+            if (flags.Get(InsecureDiscovery) || target.IsSecure)
             {
                 found.Add(endpoint);
             }

@@ -68,10 +68,10 @@ internal static class CtlProgram
             context => Print(HelpText.For(Table!, context.Flags, context.Arguments))),
         new("options", "", "Prints the global options", "etcdctl options", _ => { }, _ =>
             Print("The following options can be passed to any command:\n\n"
-                + HelpText.Lines(GlobalFlags().All.Where(flag => flag.Name != "help")))),
+                + HelpText.Lines(CtlFlags.Define().All.Where(flag => flag != CommonFlags.Help)))),
         new("version", "", "Prints the version of etcdctl", "etcdctl version", _ => { }, _ =>
             Print($"etcdctl version: {Version}\nAPI version: 3.7\n")),
-    ], GlobalFlags, new Dictionary<string, string>
+    ], CtlFlags.Define, new Dictionary<string, string>
     {
         ["migrate"] = "etcdutl migrate",
         ["backup"] = "etcdctl snapshot save",
@@ -101,14 +101,6 @@ internal static class CtlProgram
         }
     }
 
-    public static FlagSet GlobalFlags() => new FlagSet()
-        .Add(ConnectionFlags.Define())
-        .Add("debug", FlagSet.Kind.Boolean, "false",
-            "Print the values of the global options, the web proxies in use, and stack traces of unexpected errors")
-        .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields, table or protobuf", 'w')
-        .Add("hex", FlagSet.Kind.Boolean, "false", "Print keys, values and IDs in hexadecimal")
-        .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
-
     private static async Task<int> DispatchAsync(string[] arguments, IReadOnlyDictionary<string, string> environment)
     {
         (CtlCommand? command, IReadOnlyList<string> group, IReadOnlyList<string> rest) = Table.Find(arguments);
@@ -126,7 +118,7 @@ internal static class CtlProgram
             return error.ExitCode;
         }
 
-        if (command is null || flags.Boolean("help"))
+        if (command is null || flags.Get(CommonFlags.Help))
         {
             return await Print(HelpText.Of(Table, command, group)).ConfigureAwait(false);
         }
@@ -137,16 +129,16 @@ internal static class CtlProgram
             return ExitCodes.Error;
         }
 
-        if (flags.Boolean("debug"))
+        if (flags.Get(CtlFlags.Debug))
         {
             PrintFlags(flags, command, environment);
         }
 
+        flags.Validate();
         using var context = new CtlContext(command, flags, positional, dashes, environment);
 
         // Beside CAs of its own, only the destination of a mirror and a web proxy can need the system's authorities.
-        if (((string[])["cacert", "profile", "cluster-secret"]).Any(name => flags.Text(name).Length > 0)
-            && flags.All.All(flag => flag.Name != "dest-cacert") && !context.Proxies.UsesTls)
+        if (ConnectionFlags.HasOwnAuthorities(flags) && !MirrorCommand.All.Contains(command) && !context.Proxies.UsesTls)
         {
             SystemAuthorities.Skip();
         }
@@ -173,8 +165,8 @@ internal static class CtlProgram
 
     private static bool ReadEnvironment(FlagSet flags, IReadOnlyDictionary<string, string> environment, CtlCommand command)
     {
-        Dictionary<string, FlagSet.Flag> byVariable = GlobalFlags().All.Where(flag => flag.Name != "help")
-            .Concat(flags.All.Where(flag => flag.Name == "cluster" && command.Words[0] == "endpoint"))
+        Dictionary<string, FlagSet.Flag> byVariable = CtlFlags.Define().All.Where(flag => flag != CommonFlags.Help)
+            .Concat(flags.All.Where(flag => flag == EndpointCommands.AllMembers && command.Words[0] == "endpoint"))
             .ToDictionary(flag => ConnectionFlags.Variable(flag.Name));
         foreach ((string variable, string value) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
@@ -207,7 +199,8 @@ internal static class CtlProgram
     /// <summary>Prints the flags of etcd in the form of environment variables (spec 07 §3.3).</summary>
     private static void PrintFlags(FlagSet flags, CtlCommand command, IReadOnlyDictionary<string, string> environment)
     {
-        IEnumerable<string> lines = GlobalFlags().All.Where(flag => flag.Name is not ("help" or "profile" or "cluster-secret"))
+        IEnumerable<string> lines = CtlFlags.Define().All
+            .Except([CommonFlags.Help, ConnectionFlags.ProfileFile, ConnectionFlags.SecretFile])
             .Select(flag => (flag.Name, Value: flag.Kind == FlagSet.Kind.Endpoints ? $"[{flags.Text(flag.Name)}]"
                 : flags.Text(flag.Name)))
             .Concat(command.Path == "watch"

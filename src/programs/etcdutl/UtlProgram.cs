@@ -128,9 +128,9 @@ internal static class UtlProgram
         try
         {
             positional = flags.Parse(rest, out _);
-            if (command is not null && !flags.Boolean("help"))
+            if (command is not null && !flags.Get(CommonFlags.Help))
             {
-                RequireFlags(command.Path, flags);
+                RequireFlags(flags);
             }
         }
         catch (CommandException error)
@@ -140,23 +140,19 @@ internal static class UtlProgram
             throw;
         }
 
-        return command is null || flags.Boolean("help")
-            ? Print(HelpText.Of(Table, command, group))
-            : command.Run(new UtlContext(flags, positional));
+        if (command is null || flags.Get(CommonFlags.Help))
+        {
+            return Print(HelpText.Of(Table, command, group));
+        }
+
+        flags.Validate();
+        return command.Run(new UtlContext(flags, positional));
     }
 
     /// <summary>Refuses a command that lacks a flag without which it cannot work.</summary>
-    private static void RequireFlags(string command, FlagSet flags)
+    private static void RequireFlags(FlagSet flags)
     {
-        string[] required = command switch
-        {
-            "defrag" => ["data-dir"],
-            "migrate" => ["data-dir", "target-version"],
-            "backup run" => ["to"],
-            "backup restore" => ["data-dir"],
-            _ => [],
-        };
-        string[] missing = [.. required.Where(name => !flags.IsSet(name))];
+        string[] missing = [.. flags.All.Where(flag => flag.IsRequired && !flags.IsSet(flag)).Select(flag => flag.Name)];
         if (missing.Length > 0)
         {
             throw new CommandException(ExitCodes.Error,
@@ -184,9 +180,6 @@ internal static class UtlProgram
         return ExitCodes.Success;
     }
 
-    private static FlagSet GlobalFlags() => new FlagSet()
-        .Add("write-out", FlagSet.Kind.Text, "simple", "Output format: simple, json, fields or table", 'w')
-        .Add("timeout", FlagSet.Kind.Duration, "10s",
-            "How long to wait for a database file that a running member has locked; 0 means no limit")
-        .Add("help", FlagSet.Kind.Boolean, "false", "Print the help for the command", 'h');
+    private static FlagSet GlobalFlags() =>
+        new FlagSet().Add(CommonFlags.AnyFormat("simple", "json", "fields", "table"), UtlContext.LockTimeout, CommonFlags.Help);
 }

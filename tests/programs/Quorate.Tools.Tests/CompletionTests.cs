@@ -17,6 +17,13 @@ public sealed class CompletionTests
     [InlineData("get --wr", "--write-out")]
     [InlineData("get ", "")]
     [InlineData("completion ", "bash fish powershell zsh")]
+    [InlineData("cluster secret r", "retire rotate")]
+    [InlineData("get -w ", "fields json protobuf simple table")]
+    [InlineData("du -w ", "json simple table")]
+    [InlineData("get --order =", "ASCEND DESCEND")]
+    [InlineData("get --sort-by = V", "VALUE VERSION")]
+    [InlineData("cluster secret show --ca=p", "peer")]
+    [InlineData("top --by user --sort by", "bytes")]
     [NotOnWindows]
     public async Task The_bash_completion_script_completes_etcdctl_commands_and_flags(string typed, string expected)
     {

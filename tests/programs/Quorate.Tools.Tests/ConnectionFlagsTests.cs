@@ -18,7 +18,7 @@ public sealed class ConnectionFlagsTests
     [InlineData("backup run", 10)]
     public async Task Etcdutl_has_all_connection_flags_of_etcdctl_and_its_own_default_timeout(string command, int seconds)
     {
-        IEnumerable<string> missing = CtlProgram.GlobalFlags().All.Select(flag => flag.Name)
+        IEnumerable<string> missing = CtlProgram.Table.GlobalFlags().All.Select(flag => flag.Name)
             .Except(Parse(command).All.Select(flag => flag.Name));
 
         Assert.Equal(["debug", "hex"], missing);
@@ -57,7 +57,7 @@ public sealed class ConnectionFlagsTests
     public async Task The_destination_of_a_mirror_shares_the_times_but_not_the_security_settings_of_the_source()
     {
         using CtlContext context = Etcdctl("make-mirror --keepalive-time=1m --auth-jwt-token=t --insecure-skip-tls-verify");
-        await using EtcdClient client = await context.ConnectToDestinationAsync("unix:absent");
+        await using EtcdClient client = await context.ConnectToDestinationAsync("unix:absent", MirrorCommand.Destination);
 
         Assert.Equal(TimeSpan.FromMinutes(1), client.Options.KeepAliveTime);
         Assert.Null(client.Options.Token);

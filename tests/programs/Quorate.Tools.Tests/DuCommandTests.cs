@@ -45,10 +45,10 @@ public sealed class DuCommandTests
     }
 
     [Theory]
-    [InlineData("--limit=0", "--limit must be between 1 and 1000")]
+    [InlineData("--limit=1001", "--limit must be at most 1000")]
     [InlineData("--depth=65", "--depth must be between 0 and 64")]
     [InlineData("--separator=", "--separator must not be empty")]
-    [InlineData("--write-out=fields", "du supports only the output formats simple, table and json")]
+    [InlineData("--write-out=fields", "--write-out must be simple, table or json for this command, not \"fields\"")]
     public async Task Du_rejects_a_bad_flag(string flag, string error)
     {
         await using FakeServer server = await FakeServer.StartAsync(new Statuses(), new Spaces());

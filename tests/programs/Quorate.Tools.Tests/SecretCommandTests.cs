@@ -57,7 +57,7 @@ public sealed class SecretCommandTests : IDisposable
     [InlineData("cluster secret new", "takes the path of one file")]
     [InlineData("cluster secret rotate ~/s", "Finish that rotation first")]
     [InlineData("cluster secret rotate ~/p", "is not a valid cluster secret")]
-    [InlineData("cluster secret retire ~/s --force -w table", "only the output formats simple and json")]
+    [InlineData("cluster secret retire ~/s --force -w table", "--write-out must be simple or json")]
     [InlineData("cluster issue a", "needs --cluster-secret")]
     [InlineData("--cluster-secret=~/s cluster issue a", "give --endpoints")]
     [InlineData("--cluster-secret=~/s --endpoints=http://a:1 cluster issue a", "hosts or https URLs")]

@@ -132,7 +132,7 @@ public sealed class TopCommandTests : IAsyncDisposable
     [InlineData("--by=prefix --depth=7", "--depth must be")]
     [InlineData("--depth=1", "--depth needs --by=prefix")]
     [InlineData("--limit=-1", "invalid argument \"-1\"")]
-    [InlineData("-w fields", "only the output formats")]
+    [InlineData("-w fields", "--write-out must be simple, table or json")]
     public async Task Bad_arguments_are_refused(string words, string message)
     {
         await _cluster.AddAsync(Response(60));

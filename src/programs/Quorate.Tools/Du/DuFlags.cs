@@ -7,33 +7,25 @@ namespace Quorate.Tools.Du;
 /// <summary>The flags of "etcdctl du" and "etcdutl du".</summary>
 internal static class DuFlags
 {
-    public static void Add(FlagSet flags) => flags
-        .Add("depth", FlagSet.Kind.Integer, "0", "Number of levels to show below the prefix; 0 means all")
-        .Add("limit", FlagSet.Kind.Integer, $"{SpaceTally.DefaultLimit}",
-            $"Number of prefixes to show, and of keys, at most {SpaceTally.MaxLimit}. The largest ones are shown")
-        .Add("separator", FlagSet.Kind.Text, "/", "Text that separates the levels of a key");
+    private static readonly Flag<long> s_depth = Flag.Integer("depth", 0,
+        "Number of levels to show below the prefix; 0 means all");
+    private static readonly Flag<string> s_separator = Flag.Text("separator", "/", "Text that separates the levels of a key")
+        .Where(separator => separator.Length > 0, "must not be empty");
+    private static readonly Flag<int> s_limit = CommonFlags.Limit(SpaceTally.DefaultLimit,
+        "Number of the largest prefixes to show, and of the largest keys", SpaceTally.MaxLimit);
 
-    /// <summary>Also checks the output format, so that a wrong one fails before the scan.</summary>
+    public static void Add(FlagSet flags) => flags.Add(s_depth, s_separator, s_limit, CommonFlags.SimpleTableOrJson);
+
     public static SpaceRequest ToRequest(FlagSet flags, string prefix)
     {
-        if (flags.Text("write-out") is not ("simple" or "table" or "json"))
-        {
-            throw new CommandException(ExitCodes.BadFeature, "du supports only the output formats simple, table and json");
-        }
-
         var request = new SpaceRequest
         {
             Prefix = ByteString.CopyFrom(GoText.ToBytes(prefix)),
-            Separator = ByteString.CopyFrom(GoText.ToBytes(flags.Text("separator"))),
-            Depth = flags.Integer("depth"),
-            Limit = flags.Integer("limit"),
+            Separator = ByteString.CopyFrom(GoText.ToBytes(flags.Get(s_separator))),
+            Depth = flags.Get(s_depth),
+            Limit = flags.Get(s_limit),
         };
-        string? fault = request switch
-        {
-            { Separator.IsEmpty: true } => "separator must not be empty",
-            { Limit: 0 } => $"limit must be between 1 and {SpaceTally.MaxLimit}",
-            _ => SpaceTally.FaultOf(request),
-        };
+        string? fault = SpaceTally.FaultOf(request);
         return fault is null ? request : throw CommandException.BadArguments("--" + fault);
     }
 }

@@ -11,6 +11,17 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "auth", "user" and "role" (spec 07 §10).</summary>
 internal static class AuthCommands
 {
+    private static readonly Flag<bool> s_detail = Flag.Boolean("detail", "Also print the permissions of each role");
+    private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
+        "Ask for the password twice; with --interactive=false, read it once from standard input", initial: true);
+    private static readonly Flag<string> s_newUserPassword = Flag.Text("new-user-password", "", "Password of the new user");
+    private static readonly Flag<bool> s_noPassword = Flag.Boolean("no-password",
+        "Create a user without a password, who authenticates by the common name of a TLS client certificate");
+    private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix",
+        "The permission covers all keys that begin with the given key");
+    private static readonly Flag<bool> s_fromKey = Flag.Boolean("from-key",
+        "The permission covers the given key and all keys after it, in byte order");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("auth enable", "", "Enables authentication", "etcdctl auth enable", _ => { }, EnableAsync),
@@ -20,7 +31,7 @@ internal static class AuthCommands
             UserAddFlags, UserAddAsync),
         new("user delete", "<user name>", "Deletes a user", "etcdctl user delete alice", _ => { }, UserDeleteAsync),
         new("user get", "<user name> [options]", "Prints the roles of a user", "etcdctl user get alice --detail",
-            flags => flags.Add("detail", FlagSet.Kind.Boolean, "false", "Also print the permissions of each role"),
+            flags => flags.Add(s_detail),
             UserGetAsync),
         new("user list", "", "Lists all users", "etcdctl user list", _ => { }, UserListAsync),
         new("user passwd", "<user name> [options]", "Changes the password of a user", "etcdctl user passwd alice",
@@ -93,26 +104,22 @@ internal static class AuthCommands
         return ExitCodes.Success;
     }
 
-    private static FlagSet PasswordFlag(FlagSet flags) => flags.Add("interactive", FlagSet.Kind.Boolean, "true",
-        "Ask for the password twice; with --interactive=false, read it once from standard input");
+    private static FlagSet PasswordFlag(FlagSet flags) => flags.Add(s_interactive);
 
-    private static void UserAddFlags(FlagSet flags) => PasswordFlag(flags)
-        .Add("new-user-password", FlagSet.Kind.Text, "", "Password of the new user")
-        .Add("no-password", FlagSet.Kind.Boolean, "false",
-            "Create a user without a password, who authenticates by the common name of a TLS client certificate");
+    private static void UserAddFlags(FlagSet flags) => PasswordFlag(flags).Add(s_newUserPassword, s_noPassword);
 
     private static async Task<int> UserAddAsync(CtlContext context)
     {
         IReadOnlyList<string> names = Require(context, 1, "user add command requires user name as its argument");
         string name = names[0], password = "";
         var request = new AuthUserAddRequest { Options = new UserAddOptions() };
-        if (context.Flags.Boolean("no-password"))
+        if (context.Flags.Get(s_noPassword))
         {
             request.Options.NoPassword = true;
         }
-        else if (context.Flags.Text("new-user-password").Length > 0)
+        else if (context.Flags.Get(s_newUserPassword).Length > 0)
         {
-            password = context.Flags.Text("new-user-password");
+            password = context.Flags.Get(s_newUserPassword);
         }
         else if (name.Contains(':', StringComparison.Ordinal))
         {
@@ -211,7 +218,7 @@ internal static class AuthCommands
             .CallAsync((calls, options) => new Auth.AuthClient(calls)
                 .UserGetAsync(new AuthUserGetRequest { Name = name }, options), isRead: true).ConfigureAwait(false);
         Printer printer = context.Printer;
-        if (context.Flags.Boolean("detail"))
+        if (context.Flags.Get(s_detail))
         {
             printer.Line($"User: {name}");
             foreach (string role in response.Roles)
@@ -343,10 +350,7 @@ internal static class AuthCommands
         return $"[{start}, {end.ToStringUtf8()})" + (isPrefix ? $" (prefix {start})" : "");
     }
 
-    private static void RangeFlags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "The permission covers all keys that begin with the given key")
-        .Add("from-key", FlagSet.Kind.Boolean, "false",
-            "The permission covers the given key and all keys after it, in byte order");
+    private static void RangeFlags(FlagSet flags) => flags.Add(s_prefix, s_fromKey);
 
     private static async Task<int> GrantAsync(CtlContext context)
     {
@@ -400,7 +404,7 @@ internal static class AuthCommands
 
     private static (ByteString Key, ByteString End) RangeOf(CtlContext context, int place)
     {
-        bool prefix = context.Flags.Boolean("prefix"), fromKey = context.Flags.Boolean("from-key");
+        bool prefix = context.Flags.Get(s_prefix), fromKey = context.Flags.Get(s_fromKey);
         if (prefix && fromKey)
         {
             throw CommandException.BadArguments("--from-key and --prefix flags are mutually exclusive");
@@ -424,7 +428,7 @@ internal static class AuthCommands
 
     private static string NewPassword(CtlContext context, string name)
     {
-        if (!context.Flags.Boolean("interactive"))
+        if (!context.Flags.Get(s_interactive))
         {
             return Input.ReadLine(out _).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries).FirstOrDefault("");
         }

@@ -4,6 +4,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Observing;
 using Quorate.Protocol.Observing;
+using Quorate.Tools;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Etcdctl.Commands;
@@ -11,21 +12,22 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "calls": who did what, and what was slow.</summary>
 internal static class CallsCommand
 {
-    private const int MaxLimit = 10_000;
+    private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix",
+        "Show the calls on all keys that begin with the given key; the default for a key that ends with a slash");
+    private static readonly Flag<string> s_caller = Flag.Text("caller", "",
+        "Show only the calls of this user, or of certificates with this common name");
+    private static readonly Flag<IReadOnlyList<string>> s_kind = Flag.List("kind", "",
+        "Kinds of calls: write, delete, admin, failed (includes refused), slow or all. By default, all with a key or "
+        + "--caller, and otherwise delete and admin").Suggest("write", "delete", "admin", "failed", "slow", "all");
+    private static readonly Flag<bool> s_slow = Flag.Boolean("slow",
+        "Show why writes are slow: slow calls with their time in queue, commit and apply, and any slow disk or link");
+    private static readonly Flag<int> s_limit = CommonFlags.Limit(30, "Number of calls to show, the newest last", max: 10_000);
 
-    public static readonly CtlCommand Command = new("calls", "[key] [options]",
+    public static readonly CtlCommand Command = new("calls", "[key or prefix/] [options]",
         "Shows who deleted or changed a key, from the recent calls that all members keep in memory. Without a key, it lists "
         + "deletions, lease expiries and administrative changes. Users without the root role see only their own calls",
         "etcdctl calls /config/database", flags => flags
-            .Add("prefix", FlagSet.Kind.Boolean, "false", "Show the calls on all keys that begin with the given key")
-            .Add("caller", FlagSet.Kind.Text, "", "Show only the calls of this user, or of certificates with this common name")
-            .Add("kind", FlagSet.Kind.List, "",
-                "Kinds of calls: write, delete, admin, failed (includes refused), slow or all. By default, all with a key or "
-                + "--caller, and otherwise delete and admin")
-            .Add("slow", FlagSet.Kind.Boolean, "false",
-                "Show why writes are slow: slow calls with their time in queue, commit and apply, and any slow disk or link")
-            .Add("since", FlagSet.Kind.Duration, "0s", "Show only calls that are at most this old, such as 10m; 0s for all")
-            .Add("limit", FlagSet.Kind.Unsigned, "30", $"Number of calls to show, the newest last; at most {MaxLimit}"),
+            .Add(s_prefix, s_caller, s_kind, s_slow, CommonFlags.Since, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
@@ -43,11 +45,9 @@ internal static class CallsCommand
         string? key = KeyOf(context);
         string? error = flags switch
         {
-            _ when flags.Integer("limit") is < 1 or > MaxLimit => $"--limit must be between 1 and {MaxLimit}",
-            _ when flags.Duration("since") < TimeSpan.Zero => "--since must not be negative",
-            _ when flags.Boolean("slow") && flags.IsSet("kind") => "--slow and --kind cannot be used together",
-            _ when flags.Boolean("prefix") && key is null => "--prefix needs a key",
-            _ when !flags.Boolean("prefix") && key is "" => "the key is empty",
+            _ when flags.Get(s_slow) && flags.IsSet(s_kind) => "--slow and --kind cannot be used together",
+            _ when flags.Get(s_prefix) && key is null => "--prefix needs a key",
+            _ when !flags.Get(s_prefix) && key is "" => "the key is empty",
             _ => null,
         };
         if (error is not null)
@@ -55,15 +55,17 @@ internal static class CallsCommand
             throw CommandException.BadArguments(error);
         }
 
-        KeyCommands.SetRange([key ?? ""], flags.Boolean("prefix"), false, out ByteString start, out ByteString end);
+        bool isPrefix = flags.IsSet(s_prefix) ? flags.Get(s_prefix) : key is [.., '/'];
+        KeyCommands.SetRange([key ?? ""], isPrefix, false, out ByteString start, out ByteString end);
         return new CallListRequest
         {
             Key = start,
             RangeEnd = end,
-            User = flags.Text("caller"),
-            Kinds = { KindsOf(flags, isFiltered: key is not null || flags.Text("caller").Length > 0) },
-            MaxAgeMs = (long)Math.Ceiling(flags.Duration("since").TotalMilliseconds),
-            Limit = flags.Integer("limit"),
+            User = flags.Get(s_caller),
+            Kinds = { KindsOf(flags, isFiltered: key is not null || flags.Get(s_caller).Length > 0) },
+            MaxAgeMs = flags.Get(CommonFlags.Since) is { } since
+                ? Math.Max(1, (long)Math.Ceiling(since.Age.TotalMilliseconds)) : 0,
+            Limit = flags.Get(s_limit),
         };
     }
 
@@ -75,17 +77,18 @@ internal static class CallsCommand
         }
 
         // The global flag --key names a private key. Without a certificate, the user can only mean a key of the store.
-        if (context.Arguments.Count == 0 && context.Flags.IsSet("key") && context.Flags.Text("cert").Length == 0)
+        if (context.Arguments.Count == 0 && context.Flags.IsSet(ConnectionFlags.Key)
+            && context.Flags.Get(ConnectionFlags.Cert).Length == 0)
         {
-            return context.Flags.Take("key");
+            return context.Flags.Take(ConnectionFlags.Key);
         }
 
         return context.Arguments.Count == 0 ? null : context.Arguments[0];
     }
 
-    private static Kind[] KindsOf(FlagSet flags, bool isFiltered) => flags.List("kind") switch
+    private static Kind[] KindsOf(FlagSet flags, bool isFiltered) => flags.Get(s_kind) switch
     {
-        [] when flags.Boolean("slow") => [Kind.Slow],
+        [] when flags.Get(s_slow) => [Kind.Slow],
         [] when !isFiltered => [Kind.Delete, Kind.Admin],
         var names => CallsReport.ParseKinds(names)
             ?? throw CommandException.BadArguments("--kind must be all, or a list of write, delete, admin, failed and slow"),

@@ -14,6 +14,15 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "check perf" and "check datascale", which test a cluster under load (spec 07 §11.2).</summary>
 internal static class CheckCommands
 {
+    private static readonly Flag<string> s_load = Flag.Text("load", "s",
+        "Size of the test workload: s (small), m (medium), l (large) or xl (extra large)").Suggest("s", "m", "l", "xl");
+    private static readonly Flag<string> s_prefix = Flag.Text("prefix", "",
+        "Prefix of the test keys, which are deleted afterwards");
+    private static readonly Flag<bool> s_autoCompact = Flag.Boolean("auto-compact",
+        "After the test, compact the revision history of all keys in the cluster, not only of the test keys");
+    private static readonly Flag<bool> s_autoDefrag = Flag.Boolean("auto-defrag",
+        "After the test, defragment the member at each endpoint");
+
     private const int PairSize = 1024;
 
     /// <summary>The time limit for deleting the keys of an interrupted check.</summary>
@@ -28,13 +37,9 @@ internal static class CheckCommands
     ];
 
     private static void Flags(FlagSet flags, string name) => flags
-        .Add("load", FlagSet.Kind.Text, "s", "Size of the test workload: s (small), m (medium), l (large) or xl (extra large)")
-        .Add("prefix", FlagSet.Kind.Text, $"/etcdctl-check-{name}/", "Prefix of the test keys, which are deleted afterwards")
-        .Add("auto-compact", FlagSet.Kind.Boolean, "false",
-            "After the test, compact the revision history of all keys in the cluster, not only of the test keys")
-        .Add("auto-defrag", FlagSet.Kind.Boolean, "false", "After the test, defragment the member at each endpoint");
+        .Add(s_load, s_prefix.WithDefault($"/etcdctl-check-{name}/"), s_autoCompact, s_autoDefrag);
 
-    private static T Load<T>(CtlContext context, T small, T medium, T large, T largest) => context.Flags.Text("load") switch
+    private static T Load<T>(CtlContext context, T small, T medium, T large, T largest) => context.Flags.Get(s_load) switch
     {
         "s" or "small" => small,
         "m" or "medium" => medium,
@@ -47,7 +52,7 @@ internal static class CheckCommands
     {
         const int Seconds = 60;
         (int limit, int clients) = Load(context, (150, 50), (1000, 200), (8000, 500), (15000, 1000));
-        string prefix = context.Flags.Text("prefix");
+        string prefix = context.Flags.Get(s_prefix);
         await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
         await RequireNoKeysAsync(client, prefix, $"'etcdctl del --prefix {prefix}'").ConfigureAwait(false);
         using var signals = new Signals();
@@ -107,7 +112,7 @@ internal static class CheckCommands
     private static async Task<int> DataScaleAsync(CtlContext context)
     {
         (int keys, int clients) = Load(context, (10_000, 50), (100_000, 200), (1_000_000, 500), (3_000_000, 1000));
-        string prefix = context.Flags.Text("prefix");
+        string prefix = context.Flags.Get(s_prefix);
         await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
         await RequireNoKeysAsync(client, prefix, $"etcdctl del --prefix {prefix}").ConfigureAwait(false);
         if (await MemoryAsync(context).ConfigureAwait(false) is not { } before)
@@ -162,14 +167,14 @@ internal static class CheckCommands
 
     private static async Task CleanUpAsync(CtlContext context, EtcdClient client, long revision)
     {
-        if (context.Flags.Boolean("auto-compact"))
+        if (context.Flags.Get(s_autoCompact))
         {
             context.Printer.Line($"Compacting with revision {revision}");
             await client.CompactAsync(revision, isPhysical: true).ConfigureAwait(false);
             context.Printer.Line($"Compacted with revision {revision}");
         }
 
-        foreach (string endpoint in context.Flags.Boolean("auto-defrag") ? context.Endpoints : [])
+        foreach (string endpoint in context.Flags.Get(s_autoDefrag) ? context.Endpoints : [])
         {
             await using EtcdClient one = await context.ConnectToOneAsync(endpoint).ConfigureAwait(false);
             context.Printer.Line($"Defragmenting {GoText.Quote(endpoint)}");

@@ -16,18 +16,20 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 {
+    private static readonly Flag<long> s_size = Flag.Integer("size", 0,
+        "Number of members in the new cluster; 0 means the number of URLs given to \"etcd --join\". Required if "
+        + "\"etcd --join\" was given a single DNS name that resolves to the addresses of all members");
+    private static readonly Flag<string> s_profileOut = Flag.Text("profile-out", "admin.profile",
+        "With --cluster-secret, where to write a profile for root, unless that file exists; empty for nowhere");
+    private static readonly Flag<TimeSpan> s_wait = Flag.Duration("wait", "2m",
+        "How long to wait for all members to start and become voters");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("cluster init", "[options]",
             "Creates a cluster from members that were started with \"etcd --join\" and have no data yet, and waits until all of "
             + "them are voting members. Only waits if the cluster already exists",
-            "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags
-                .Add("size", FlagSet.Kind.Integer, "0",
-                    "Number of members in the new cluster; 0 means the number of URLs given to \"etcd --join\". Required if "
-                    + "\"etcd --join\" was given a single DNS name that resolves to the addresses of all members")
-                .Add("profile-out", FlagSet.Kind.Text, "admin.profile",
-                    "With --cluster-secret, where to write a profile for root, unless that file exists; empty for nowhere")
-                .Add("wait", FlagSet.Kind.Duration, "2m", "How long to wait for all members to start and become voters"),
+            "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags.Add(s_size, s_profileOut, s_wait),
             InitAsync),
     ];
 
@@ -51,12 +53,12 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             throw CommandException.BadArguments("cluster init command takes no arguments; name the members in --endpoints");
         }
 
-        if (context.Flags.Integer("size") is < 0 or > int.MaxValue)
+        if (context.Flags.Get(s_size) is < 0 or > int.MaxValue)
         {
             throw CommandException.BadArguments("--size must be a number of members");
         }
 
-        if (context.Flags.IsSet("profile-out") && context.Flags.Text("profile-out").Length > 0 && context.Secret is null)
+        if (context.Flags.IsSet(s_profileOut) && context.Flags.Get(s_profileOut).Length > 0 && context.Secret is null)
         {
             throw CommandException.BadArguments("--profile-out needs --cluster-secret");
         }
@@ -67,7 +69,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         HashSet<string> shown = [];
         while (await command.StepAsync().ConfigureAwait(false) is { } reason)
         {
-            if (Stopwatch.GetElapsedTime(start) >= context.Flags.Duration("wait"))
+            if (Stopwatch.GetElapsedTime(start) >= context.Flags.Get(s_wait))
             {
                 string state = command._voters > 0 || command._hasSeenCluster
                     ? "a member has initialized the cluster, and the others are still joining it"
@@ -128,7 +130,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 
         // A repeated command does not know how many members are to stay learners.
         long expected = _voters > 0 ? _voters
-            : context.Flags.Integer("size") - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
+            : context.Flags.Get(s_size) - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
         if (voters.Length < expected)
         {
             string count = $"{voters.Length} of {expected} voters have joined ({string.Join(", ", voters)})";
@@ -145,7 +147,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             () => printer.Line($"Cluster {listed.Header.ClusterId:x} {(_voters > 0 ? "initialized" : "already exists")}; "
                 + $"its voters are {string.Join(", ", voters)}"),
             json => json.Object(() => json.Header("header", listed.Header, context.IsHex)));
-        if (context.Secret is { } secret && context.Flags.Text("profile-out") is { Length: > 0 } path)
+        if (context.Secret is { } secret && context.Flags.Get(s_profileOut) is { Length: > 0 } path)
         {
             IEnumerable<string> announced = listed.Members.Where(member => !member.IsLearner)
                 .SelectMany(member => member.ClientURLs).Where(Transport.ClientEndpoint.IsHttps);
@@ -174,7 +176,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
             return $"Wrote {path} for the user root; it {Expiry.Of(root.Certificate).Describe(now)}. "
                 + "Use it with --profile or ETCDCTL_PROFILE.";
         }
-        catch (CommandException error) when (!context.Flags.IsSet("profile-out"))
+        catch (CommandException error) when (!context.Flags.IsSet(s_profileOut))
         {
             return $"Warning: {error.Message}. {Advice}";
         }
@@ -186,7 +188,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         WaitingEndpoints.Answer founder = answers.OrderBy(answer => answer.Member!.StaysLearner ? 1 : 0)
             .ThenBy(answer => answer.Member!.Name, StringComparer.Ordinal).First();
         (HttpStatusCode status, string text) =
-            await _endpoints.FoundAsync(founder, (int)context.Flags.Integer("size")).ConfigureAwait(false);
+            await _endpoints.FoundAsync(founder, (int)context.Flags.Get(s_size)).ConfigureAwait(false);
         if (status == HttpStatusCode.OK && int.TryParse(text, CultureInfo.InvariantCulture, out _voters))
         {
             return $"{founder.Member!.Name} is initializing the cluster";

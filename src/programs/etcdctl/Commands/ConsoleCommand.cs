@@ -13,12 +13,14 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "console": the web console on this computer, with the credentials of etcdctl.</summary>
 internal static class ConsoleCommand
 {
+    private static readonly Flag<long> s_port = Flag.Integer("port", 0, "Port to listen on; 0 chooses a free one")
+        .Where(port => port is >= 0 and <= IPEndPoint.MaxPort, $"must be between 0 and {IPEndPoint.MaxPort}");
+    private static readonly Flag<bool> s_readOnly = Flag.Boolean("read-only", "Refuse all changes");
+
     public static readonly CtlCommand Command = new("console", "",
         "Serves the web console on 127.0.0.1 until it is interrupted, and prints its URL. The console uses the endpoints and "
         + "credentials of etcdctl, so the browser needs no certificate or login. It also works with Go etcd",
-        "etcdctl --profile admin.profile console", flags => flags
-            .Add("port", FlagSet.Kind.Integer, "0", "Port to listen on; 0 chooses a free one")
-            .Add("read-only", FlagSet.Kind.Boolean, "false", "Refuse all changes"), RunAsync);
+        "etcdctl --profile admin.profile console", flags => flags.Add(s_port, s_readOnly, CommonFlags.SimpleOrJson), RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -27,13 +29,6 @@ internal static class ConsoleCommand
             throw CommandException.BadArguments("console takes no arguments");
         }
 
-        long port = context.Flags.Integer("port");
-        if (port is < 0 or > IPEndPoint.MaxPort)
-        {
-            throw CommandException.BadArguments($"--port must be between 0 and {IPEndPoint.MaxPort}");
-        }
-
-        context.RequireSimpleOrJson();
         await using EtcdClient client = await context.CreateLastingClientAsync();
 
         // Wrong endpoints and credentials end the command. An outage does not: it is a reason to open the console.
@@ -44,11 +39,10 @@ internal static class ConsoleCommand
         }
 
         // etcdctl refuses a flag whose variable is set.
-        string[] flags = [.. ((string[])["profile", "cluster-secret", "cacert", "cert", "key"])
-            .Where(name => context.Flags.IsSet(name) && context.Variable(ConnectionFlags.Variable(name)).Length == 0)
-            .Select(name => $"--{name}={context.Flags.Text(name)}")];
+        string[] flags = [.. context.Flags.ToArguments(
+            ConnectionFlags.TlsFiles.Where(flag => context.Variable(ConnectionFlags.Variable(flag.Name)).Length == 0))];
         using var signals = new Signals();
-        using var server = new ConsoleServer(client, (int)port, context.Flags.Boolean("read-only"), flags);
+        using var server = new ConsoleServer(client, (int)context.Flags.Get(s_port), context.Flags.Get(s_readOnly), flags);
         context.Printer.Line(context.Printer.IsSimple ? server.Url : $$"""{"url":"{{server.Url}}"}""");
         Printer.Output.Flush();
         await Console.Error.WriteLineAsync("Open this URL in a browser. Keep it secret: it has your rights. Ctrl+C ends it.");

@@ -32,11 +32,11 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>The number of arguments before a double dash; -1 if there was none.</summary>
     public int Dashes => dashes;
 
-    public bool IsHex => flags.Boolean("hex");
+    public bool IsHex => flags.Get(CtlFlags.Hex);
 
-    public string Format => flags.Text("write-out");
+    public string Format => flags.Get(CommonFlags.Format);
 
-    public TimeSpan CommandTimeout => flags.Duration("command-timeout");
+    public TimeSpan CommandTimeout => flags.Get(ConnectionFlags.CommandTimeout);
 
     public Printer Printer => _printer ??= Printer.For(Format, IsHex);
 
@@ -49,24 +49,15 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>The web proxies from the environment. With --debug, prints a message when one is used.</summary>
     public WebProxies Proxies => _proxies ??= WebProxies.FromEnvironment((proxy, target) =>
     {
-        if (flags.Boolean("debug"))
+        if (flags.Get(CtlFlags.Debug))
         {
             Console.Error.WriteLine($"connecting to {target} through the web proxy {proxy}");
         }
     });
 
-    private ConnectionFlags Connection => field ??= ReadConnectionFlags("", "Password: ");
+    private ConnectionFlags Connection => field ??= ReadConnectionFlags(ConnectionFlags.Own, "Password: ");
 
     public string Variable(string name) => environment.GetValueOrDefault(name, "");
-
-    /// <summary>Refuses other output formats before a command writes a file.</summary>
-    public void RequireSimpleOrJson()
-    {
-        if (Format is not ("simple" or "json"))
-        {
-            throw CommandException.BadArguments($"{command.Path} supports only the output formats simple and json");
-        }
-    }
 
     /// <summary>Returns the endpoints from the DNS records of --discovery-srv; without these, those of --endpoints.</summary>
     public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
@@ -87,12 +78,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             rotates ? Balancing.RoundRobin : Balancing.Sticky);
 
         // A member that hangs during the login costs more time than the default of --dial-timeout allows.
-        if (client.Options.Endpoints.Count > 1 && !flags.IsSet("dial-timeout"))
+        if (client.Options.Endpoints.Count > 1 && !flags.IsSet(ConnectionFlags.DialTimeout))
         {
             wait = Max(wait, CommandTimeout);
         }
 
-        await AuthenticateAsync(client, Max(flags.Duration("dial-timeout"), wait)).ConfigureAwait(false);
+        await AuthenticateAsync(client, Max(flags.Get(ConnectionFlags.DialTimeout), wait)).ConfigureAwait(false);
         _token = client.Connection.Token;
         return client;
     }
@@ -104,7 +95,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> ConnectToOneAsync(string endpoint)
     {
         _ = Printer;
-        if (_token is null && flags.Text("user").Length > 0)
+        if (_token is null && flags.Get(ConnectionFlags.User).Length > 0)
         {
             await (await ConnectAsync().ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
         }
@@ -207,7 +198,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     private async Task WarnAsync(IReadOnlyList<string> endpoints, FileTlsOptions? tls, CancellationToken ended)
     {
-        await Task.Delay(Max(flags.Duration("dial-timeout"), TimeSpan.FromSeconds(1)), ended)
+        await Task.Delay(Max(flags.Get(ConnectionFlags.DialTimeout), TimeSpan.FromSeconds(1)), ended)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         string?[] causes = ended.IsCancellationRequested ? [null]
             : await ConnectionCheck.FindCausesAsync(endpoints, tls, ended).ConfigureAwait(false);
@@ -217,11 +208,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         }
     }
 
-    /// <summary>Creates a client for the destination cluster of "make-mirror". Its flags begin with "dest-".</summary>
-    public async Task<EtcdClient> ConnectToDestinationAsync(string endpoint)
+    /// <summary>Creates a client for the destination cluster of "make-mirror".</summary>
+    public async Task<EtcdClient> ConnectToDestinationAsync(string endpoint, CredentialFlags credentials)
     {
-        EtcdClient client = CreateClient(ReadConnectionFlags("dest-", "Destination Password: "), EndpointList.Parse(endpoint));
-        await AuthenticateAsync(client, flags.Duration("dial-timeout")).ConfigureAwait(false);
+        EtcdClient client =
+            CreateClient(ReadConnectionFlags(credentials, "Destination Password: "), EndpointList.Parse(endpoint));
+        await AuthenticateAsync(client, flags.Get(ConnectionFlags.DialTimeout)).ConfigureAwait(false);
         return client;
     }
 
@@ -244,12 +236,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>Returns the TLS options for some endpoints; null to connect without TLS.</summary>
     public FileTlsOptions? Tls(IReadOnlyList<string> endpoints) => Connection.ReadTls(endpoints);
 
-    private ConnectionFlags ReadConnectionFlags(string prefix, string prompt)
+    private ConnectionFlags ReadConnectionFlags(CredentialFlags names, string prompt)
     {
-        string[] files = [prefix + "cert", prefix + "key", prefix + "cacert", prefix + "profile", "cluster-secret"];
-        return Array.Find(files, name => flags.IsSet(name) && flags.Text(name).Length == 0) is { } empty
-            ? throw CommandException.BadArguments($"empty string is passed to --{empty} option")
-            : new ConnectionFlags(flags, Proxies, () => Passwords.Ask(prompt), prefix);
+        Flag<string>[] files = [names.Cert, names.Key, names.CaCert, names.Profile, ConnectionFlags.SecretFile];
+        return Array.Find(files, file => flags.IsSet(file) && flags.Get(file).Length == 0) is { } empty
+            ? throw CommandException.BadArguments($"empty string is passed to --{empty.Name} option")
+            : new ConnectionFlags(flags, Proxies, () => Passwords.Ask(prompt), names);
     }
 
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;

@@ -1,6 +1,7 @@
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Protocol.SpaceUse;
+using Quorate.Tools;
 using Quorate.Tools.Du;
 
 namespace Quorate.Etcdctl.Commands;
@@ -20,7 +21,7 @@ internal static class DuCommand
             [string prefix] => prefix,
             _ => throw CommandException.BadArguments("du command takes at most one prefix"),
         });
-        TimeSpan? timeout = context.Flags.IsSet("command-timeout") ? context.CommandTimeout : null;
+        TimeSpan? timeout = context.Flags.IsSet(ConnectionFlags.CommandTimeout) ? context.CommandTimeout : null;
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         SpaceResponse response = await SpaceReader.ReadAsync(client, request, timeout, default).ConfigureAwait(false);
         context.Printer.Write(new DuOutput(response, context.Format, context.IsHex).ToString());

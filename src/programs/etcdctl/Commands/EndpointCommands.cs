@@ -13,6 +13,10 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class EndpointCommands
 {
+    public static readonly Flag<bool> AllMembers = Flag.Boolean("cluster", "Use the client URLs of all members as the endpoints");
+    private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
+        "Last revision to include in the hash; 0 means the latest one");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("endpoint health", "", "Checks that each endpoint serves a linearizable read and reports no stall or alarm",
@@ -24,12 +28,12 @@ internal static class EndpointCommands
     ];
 
     public static void Cluster(FlagSet flags) =>
-        flags.Add("cluster", FlagSet.Kind.Boolean, "false", "Use the client URLs of all members as the endpoints");
+        flags.Add(AllMembers);
 
     /// <summary>Returns the endpoints to query: the given ones or, with --cluster, the client URLs of all members.</summary>
     public static async Task<IReadOnlyList<string>> EndpointsAsync(CtlContext context)
     {
-        if (!context.Flags.Boolean("cluster"))
+        if (!context.Flags.Get(AllMembers))
         {
             return context.Endpoints;
         }
@@ -48,7 +52,7 @@ internal static class EndpointCommands
     }
 
     private static void HashFlags(FlagSet flags) =>
-        Cluster(flags.Add("rev", FlagSet.Kind.Integer, "0", "Last revision to include in the hash; 0 means the latest one"));
+        Cluster(flags.Add(s_rev));
 
     private static async Task<int> HealthAsync(CtlContext context)
     {
@@ -327,7 +331,7 @@ internal static class EndpointCommands
         {
             try
             {
-                var request = new HashKVRequest { Revision = context.Flags.Integer("rev") };
+                var request = new HashKVRequest { Revision = context.Flags.Get(s_rev) };
                 await using EtcdClient client = await context.ConnectToOneAsync(endpoint).ConfigureAwait(false);
                 results.Add((endpoint, await client
                     .CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls).HashKVAsync(request, options),

@@ -1,5 +1,6 @@
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Tools;
 using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
@@ -8,20 +9,25 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "cluster issue", which signs credentials with the cluster secret. It calls no member.</summary>
 internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, string name)
 {
+    private static readonly Flag<string> s_for = Flag.Choice("for", "user", ["user", "json", "proxy", "member"],
+        "Who gets the credentials. user: the certificate authenticates the user "
+        + "<name>. json: a client of the JSON gateway, which also needs a password. proxy: a gRPC proxy. member: Go etcd");
+    private static readonly Flag<bool> s_pem = Flag.Boolean("pem",
+        "Write PEM files into a directory instead of a profile. Only --for=user can have a profile");
+    private static readonly Flag<IReadOnlyList<string>> s_hosts = Flag.List("hosts", "",
+        "For a proxy or a member, its comma-separated host names and IP addresses");
+    private static readonly Flag<string> s_out = Flag.Text("out", "",
+        "Where to write; by default <name>.profile, or the directory <name>. A profile can go to standard output with -");
+    private static readonly Flag<bool> s_force = Flag.Boolean("force", "Replace existing credentials");
+
     public static readonly TimeSpan DefaultLifetime = TimeSpan.FromDays(365);
+    private static readonly Flag<TimeSpan> s_lifetime =
+        SecretCommands.Lifetime.WithDefault($"{DefaultLifetime.TotalHours}h").WithHelp("Lifetime of the certificates");
 
     public static readonly CtlCommand Command = new("cluster issue", "<name> [options]",
         "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client, a gRPC proxy or a Go member",
         "etcdctl --cluster-secret=cluster.secret --endpoints=10.0.0.1,10.0.0.2,10.0.0.3 cluster issue alice", flags => flags
-            .Add("for", FlagSet.Kind.Text, "user", "Who gets the credentials. user: the certificate authenticates the user "
-                + "<name>. json: a client of the JSON gateway, which also needs a password. proxy: a gRPC proxy. member: Go etcd")
-            .Add("pem", FlagSet.Kind.Boolean, "false",
-                "Write PEM files into a directory instead of a profile. Only --for=user can have a profile")
-            .Add("hosts", FlagSet.Kind.List, "", "For a proxy or a member, its comma-separated host names and IP addresses")
-            .Add("lifetime", FlagSet.Kind.Duration, $"{DefaultLifetime.TotalHours}h", "Lifetime of the certificates")
-            .Add("out", FlagSet.Kind.Text, "",
-                "Where to write; by default <name>.profile, or the directory <name>. A profile can go to standard output with -")
-            .Add("force", FlagSet.Kind.Boolean, "false", "Replace existing credentials"), RunAsync);
+            .Add(s_for, s_pem, s_hosts, s_out, s_force, s_lifetime, CommonFlags.SimpleOrJson), RunAsync);
 
     /// <summary>RFC 5280 allows no longer common name.</summary>
     private const int MaxNameLength = 64;
@@ -30,11 +36,10 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
     private readonly List<Credential> _issued = [];
 
-    private string Kind => _flags.Text("for");
+    private string Kind => _flags.Get(s_for);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
-        context.RequireSimpleOrJson();
         if (context.Arguments is not [{ Length: > 0 and <= MaxNameLength } name] || name.Any(char.IsControl))
         {
             throw CommandException.BadArguments($"cluster issue takes one name of at most {MaxNameLength} characters");
@@ -47,20 +52,21 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private async Task IssueAsync()
     {
-        if ((Kind is "member" or "proxy") != (_flags.List("hosts").Count > 0))
+        if ((Kind is "member" or "proxy") != (_flags.Get(s_hosts).Count > 0))
         {
             throw CommandException.BadArguments("--for=member and --for=proxy need --hosts, and the others take none");
         }
 
-        if (Kind != "user" || _flags.Boolean("pem"))
+        if (Kind != "user" || _flags.Get(s_pem))
         {
-            string directory = _flags.Text("out") != "-" ? ChoosePath("")
+            string directory = _flags.Get(s_out) != "-" ? ChoosePath("")
                 : throw CommandException.BadArguments("PEM files need a directory in --out");
             Write([.. CreatePemFiles().Select(file => (Path.Combine(directory, file.Name), file.Text))], directory);
             return;
         }
 
-        if (!((string[])["endpoints", "profile", "discovery-srv"]).Any(_flags.IsSet))
+        if (!_flags.IsSet(ConnectionFlags.EndpointUrls) && !_flags.IsSet(ConnectionFlags.ProfileFile)
+            && !_flags.IsSet(ConnectionFlags.DiscoverySrv))
         {
             throw CommandException.BadArguments("a profile contains endpoints: give --endpoints, or a --profile that has them");
         }
@@ -72,7 +78,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
         }
 
         string profile = Profile.Export(endpoints, secret.Clients, Issue(secret.Clients, new Identity(name, name)));
-        if (_flags.Text("out") == "-")
+        if (_flags.Get(s_out) == "-")
         {
             context.Printer.Line(profile.TrimEnd());
         }
@@ -84,7 +90,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private (string Name, string Text)[] CreatePemFiles()
     {
-        string[] hosts = [.. _flags.List("hosts").Select(host => host.Trim())];
+        string[] hosts = [.. _flags.Get(s_hosts).Select(host => host.Trim())];
         if (Array.Find(hosts, host => !Identity.IsHost(host)) is { } wrong)
         {
             throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
@@ -98,12 +104,11 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
             "user" => FilesOf(secret.Clients, "ca", "client", new Identity(name, name)),
             "json" => FilesOf(secret.Clients, "ca", "client", nameless),
             "proxy" => FilesOf(secret.Clients, "ca", "proxy", nameless with { Hosts = hosts }),
-            "member" =>
+            _ =>
             [
                 .. FilesOf(secret.Clients, "ca", "server", member),
                 .. FilesOf(secret.Peers, "peer-ca", "peer", member),
             ],
-            _ => throw CommandException.BadArguments("--for must be user, json, proxy or member"),
         };
     }
 
@@ -119,13 +124,13 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private Credential Issue(CertificateAuthority issuer, Identity identity)
     {
-        TimeSpan wanted = SecretCommands.ReadLifetime(_flags), left = Expiry.Of(issuer.Certificate).End - _now;
+        TimeSpan wanted = _flags.Get(s_lifetime), left = Expiry.Of(issuer.Certificate).End - _now;
         _issued.Add(left > TimeSpan.Zero ? issuer.Issue(identity, _now, TimeSpan.FromTicks(Math.Min(wanted.Ticks, left.Ticks)))
             : throw new CommandException(ExitCodes.Error, "the CA has expired: run `etcdctl cluster secret rotate` first"));
         return _issued[^1];
     }
 
-    private string ChoosePath(string extension) => _flags.Text("out") switch
+    private string ChoosePath(string extension) => _flags.Get(s_out) switch
     {
         { Length: > 0 } given => given,
         _ when name[0] != '.' && name.IndexOfAny(Path.GetInvalidFileNameChars()) < 0 => name + extension,
@@ -136,7 +141,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
     {
         foreach (string path in files.Select(file => file.Path).Where(Path.Exists))
         {
-            if (!_flags.Boolean("force"))
+            if (!_flags.Get(s_force))
             {
                 throw new CommandException(ExitCodes.Error, $"{path} already exists; --force replaces it");
             }

@@ -10,7 +10,41 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "get", "put", "del" and "compaction" (spec 07 §7.1 to §7.3, §7.5).</summary>
 internal static class KeyCommands
 {
-    public const string ConsistencyHelp = "Read consistency: l (linearizable) or s (serializable, which may be stale)";
+    private static readonly Flag<bool> s_physical = Flag.Boolean("physical",
+        "Wait until the compacted revisions are physically removed from the database");
+    public static readonly Flag<string> Consistency = Flag.Text("consistency", "l",
+        "Read consistency: l (linearizable) or s (serializable, which may be stale)").Suggest("l", "s");
+    private static readonly Flag<string> s_order = Flag.Text("order", "", "Order of the results: ASCEND or DESCEND")
+        .Suggest("ASCEND", "DESCEND");
+    private static readonly Flag<string> s_sortBy = Flag.Text("sort-by", "",
+        "Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION").Suggest("CREATE", "KEY", "MODIFY", "VALUE", "VERSION");
+    private static readonly Flag<long> s_limit = Flag.Integer("limit", 0, "Maximum number of keys to get; 0 means no limit");
+    private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix", "Get all keys that begin with the given key");
+    private static readonly Flag<bool> s_fromKey = Flag.Boolean("from-key",
+        "Get the given key and all keys after it, in byte order");
+    private static readonly Flag<long> s_rev = Flag.Integer("rev", 0, "Revision to read; 0 means the latest one");
+    private static readonly Flag<bool> s_keysOnly = Flag.Boolean("keys-only", "Get only the keys, without their values");
+    private static readonly Flag<bool> s_countOnly = Flag.Boolean("count-only",
+        "Get only the number of keys; requires --write-out=fields");
+    private static readonly Flag<bool> s_printValueOnly = Flag.Boolean("print-value-only",
+        "Print only the values; requires --write-out=simple");
+    private static readonly Flag<long> s_minCreateRev = Flag.Integer("min-create-rev", 0,
+        "Get only keys that were created at or after this revision");
+    private static readonly Flag<long> s_maxCreateRev = Flag.Integer("max-create-rev", 0,
+        "Get only keys that were created at or before this revision");
+    private static readonly Flag<long> s_minModRev = Flag.Integer("min-mod-rev", 0,
+        "Get only keys that were last modified at or after this revision");
+    private static readonly Flag<long> s_maxModRev = Flag.Integer("max-mod-rev", 0,
+        "Get only keys that were last modified at or before this revision");
+    private static readonly Flag<bool> s_stream = Flag.Boolean("stream",
+        "Receive the result in several messages, using the RangeStream RPC");
+    private static readonly Flag<string> s_lease = Flag.Text("lease", "0",
+        "ID of the lease to attach the key to, in hexadecimal");
+    private static readonly Flag<bool> s_prevKv = Flag.Boolean("prev-kv", "Also print the key with its previous value");
+    private static readonly Flag<bool> s_ignoreValue = Flag.Boolean("ignore-value", "Keep the key's current value");
+    private static readonly Flag<bool> s_ignoreLease = Flag.Boolean("ignore-lease", "Keep the key's current lease");
+    private static readonly Flag<bool> s_range = Flag.Boolean("range",
+        "Skip the warning and the 2-second delay that precede deleting a range [key, range_end)");
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
@@ -21,40 +55,20 @@ internal static class KeyCommands
         new("del", "[options] <key> [range_end]", "Deletes a key or the range of keys [key, range_end)",
             "etcdctl del --prefix dir/", DeleteFlags, DeleteAsync),
         new("compaction", "[options] <revision>", "Discards the revision history before a revision", "etcdctl compaction 100",
-            flags => flags.Add("physical", FlagSet.Kind.Boolean, "false",
-                "Wait until the compacted revisions are physically removed from the database"),
+            flags => flags.Add(s_physical),
             CompactAsync),
     ];
 
     public static void GetFlags(FlagSet flags) => flags
-        .Add("consistency", FlagSet.Kind.Text, "l", ConsistencyHelp)
-        .Add("order", FlagSet.Kind.Text, "", "Order of the results: ASCEND or DESCEND")
-        .Add("sort-by", FlagSet.Kind.Text, "", "Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION")
-        .Add("limit", FlagSet.Kind.Integer, "0", "Maximum number of keys to get; 0 means no limit")
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Get all keys that begin with the given key")
-        .Add("from-key", FlagSet.Kind.Boolean, "false", "Get the given key and all keys after it, in byte order")
-        .Add("rev", FlagSet.Kind.Integer, "0", "Revision to read; 0 means the latest one")
-        .Add("keys-only", FlagSet.Kind.Boolean, "false", "Get only the keys, without their values")
-        .Add("count-only", FlagSet.Kind.Boolean, "false", "Get only the number of keys; requires --write-out=fields")
-        .Add("print-value-only", FlagSet.Kind.Boolean, "false", "Print only the values; requires --write-out=simple")
-        .Add("min-create-rev", FlagSet.Kind.Integer, "0", "Get only keys that were created at or after this revision")
-        .Add("max-create-rev", FlagSet.Kind.Integer, "0", "Get only keys that were created at or before this revision")
-        .Add("min-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or after this revision")
-        .Add("max-mod-rev", FlagSet.Kind.Integer, "0", "Get only keys that were last modified at or before this revision")
-        .Add("stream", FlagSet.Kind.Boolean, "false", "Receive the result in several messages, using the RangeStream RPC");
+        .Add(Consistency, s_order, s_sortBy, s_limit, s_prefix, s_fromKey, s_rev, s_keysOnly, s_countOnly, s_printValueOnly,
+            s_minCreateRev, s_maxCreateRev, s_minModRev, s_maxModRev, s_stream);
 
-    public static void PutFlags(FlagSet flags) => flags
-        .Add("lease", FlagSet.Kind.Text, "0", "ID of the lease to attach the key to, in hexadecimal")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the key with its previous value")
-        .Add("ignore-value", FlagSet.Kind.Boolean, "false", "Keep the key's current value")
-        .Add("ignore-lease", FlagSet.Kind.Boolean, "false", "Keep the key's current lease");
+    public static void PutFlags(FlagSet flags) => flags.Add(s_lease, s_prevKv, s_ignoreValue, s_ignoreLease);
 
     public static void DeleteFlags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Delete all keys that begin with the given key")
-        .Add("from-key", FlagSet.Kind.Boolean, "false", "Delete the given key and all keys after it, in byte order")
-        .Add("range", FlagSet.Kind.Boolean, "false",
-            "Skip the warning and the 2-second delay that precede deleting a range [key, range_end)")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print the deleted keys with their values");
+        .Add(s_prefix.WithHelp("Delete all keys that begin with the given key"),
+            s_fromKey.WithHelp("Delete the given key and all keys after it, in byte order"), s_range,
+            s_prevKv.WithHelp("Also print the deleted keys with their values"));
 
     public static RangeRequest GetRequest(FlagSet flags, IReadOnlyList<string> arguments)
     {
@@ -63,54 +77,54 @@ internal static class KeyCommands
             throw CommandException.BadArguments("get command needs one argument as key and an optional argument as range_end");
         }
 
-        bool prefix = flags.Boolean("prefix"), fromKey = flags.Boolean("from-key");
+        bool prefix = flags.Get(s_prefix), fromKey = flags.Get(s_fromKey);
         RequireOneOf(prefix, fromKey);
-        if (flags.Boolean("keys-only") && flags.Boolean("count-only"))
+        if (flags.Get(s_keysOnly) && flags.Get(s_countOnly))
         {
             throw CommandException.BadArguments("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
         }
 
         var request = new RangeRequest
         {
-            Serializable = flags.Text("consistency") switch
+            Serializable = flags.Get(Consistency) switch
             {
                 "l" => false,
                 "s" => true,
                 var other => throw new CommandException(ExitCodes.BadFeature, $"unknown consistency flag {GoText.Quote(other)}"),
             },
-            KeysOnly = flags.Boolean("keys-only"),
-            CountOnly = flags.Boolean("count-only"),
-            Limit = flags.Integer("limit"),
-            Revision = Math.Max(flags.Integer("rev"), 0),
+            KeysOnly = flags.Get(s_keysOnly),
+            CountOnly = flags.Get(s_countOnly),
+            Limit = flags.Get(s_limit),
+            Revision = Math.Max(flags.Get(s_rev), 0),
         };
         SetRange(arguments, prefix, fromKey, out ByteString key, out ByteString end);
         request.Key = key;
         request.RangeEnd = end;
-        request.SortOrder = flags.Text("order").ToUpperInvariant() switch
+        request.SortOrder = flags.Get(s_order).ToUpperInvariant() switch
         {
             "" => RangeRequest.Types.SortOrder.None,
             "ASCEND" => RangeRequest.Types.SortOrder.Ascend,
             "DESCEND" => RangeRequest.Types.SortOrder.Descend,
-            _ => throw new CommandException(ExitCodes.BadFeature, $"bad sort order {flags.Text("order")}"),
+            _ => throw new CommandException(ExitCodes.BadFeature, $"bad sort order {flags.Get(s_order)}"),
         };
-        request.SortTarget = flags.Text("sort-by").ToUpperInvariant() switch
+        request.SortTarget = flags.Get(s_sortBy).ToUpperInvariant() switch
         {
             "" or "KEY" => RangeRequest.Types.SortTarget.Key,
             "CREATE" => RangeRequest.Types.SortTarget.Create,
             "MODIFY" => RangeRequest.Types.SortTarget.Mod,
             "VALUE" => RangeRequest.Types.SortTarget.Value,
             "VERSION" => RangeRequest.Types.SortTarget.Version,
-            _ => throw new CommandException(ExitCodes.BadFeature, $"bad sort target {flags.Text("sort-by")}"),
+            _ => throw new CommandException(ExitCodes.BadFeature, $"bad sort target {flags.Get(s_sortBy)}"),
         };
         if (request.SortTarget == RangeRequest.Types.SortTarget.Key && request.SortOrder == RangeRequest.Types.SortOrder.Ascend)
         {
             request.SortOrder = RangeRequest.Types.SortOrder.None;
         }
 
-        request.MinCreateRevision = Math.Max(flags.Integer("min-create-rev"), 0);
-        request.MaxCreateRevision = Math.Max(flags.Integer("max-create-rev"), 0);
-        request.MinModRevision = Math.Max(flags.Integer("min-mod-rev"), 0);
-        request.MaxModRevision = Math.Max(flags.Integer("max-mod-rev"), 0);
+        request.MinCreateRevision = Math.Max(flags.Get(s_minCreateRev), 0);
+        request.MaxCreateRevision = Math.Max(flags.Get(s_maxCreateRev), 0);
+        request.MinModRevision = Math.Max(flags.Get(s_minModRev), 0);
+        request.MaxModRevision = Math.Max(flags.Get(s_maxModRev), 0);
         CheckOrder("CreateRev", request.MinCreateRevision, request.MaxCreateRevision);
         CheckOrder("ModRev", request.MinModRevision, request.MaxModRevision);
         return request;
@@ -118,7 +132,7 @@ internal static class KeyCommands
 
     public static PutRequest PutRequest(FlagSet flags, IReadOnlyList<string> arguments, Func<byte[]> input)
     {
-        bool ignoresValue = flags.Boolean("ignore-value");
+        bool ignoresValue = flags.Get(s_ignoreValue);
         if (arguments.Count == 0)
         {
             throw CommandException.BadArguments("put command needs 1 argument and input from stdin or 2 arguments");
@@ -129,7 +143,7 @@ internal static class KeyCommands
             throw CommandException.BadArguments("put command needs only 1 argument when 'ignore-value' is set");
         }
 
-        if (!GoText.TryHexInt64(flags.Text("lease"), out long lease, out string error))
+        if (!GoText.TryHexInt64(flags.Get(s_lease), out long lease, out string error))
         {
             throw CommandException.BadArguments($"bad lease ID ({error}), expecting ID in Hex");
         }
@@ -152,9 +166,9 @@ internal static class KeyCommands
             Key = ByteString.CopyFrom(GoText.ToBytes(arguments[0])),
             Value = value,
             Lease = lease,
-            PrevKv = flags.Boolean("prev-kv"),
+            PrevKv = flags.Get(s_prevKv),
             IgnoreValue = ignoresValue,
-            IgnoreLease = flags.Boolean("ignore-lease"),
+            IgnoreLease = flags.Get(s_ignoreLease),
         };
     }
 
@@ -165,10 +179,10 @@ internal static class KeyCommands
             throw CommandException.BadArguments("del command needs one argument as key and an optional argument as range_end");
         }
 
-        bool prefix = flags.Boolean("prefix"), fromKey = flags.Boolean("from-key");
+        bool prefix = flags.Get(s_prefix), fromKey = flags.Get(s_fromKey);
         RequireOneOf(prefix, fromKey);
         SetRange(arguments, prefix, fromKey, out ByteString key, out ByteString end);
-        if (arguments.Count == 2 && !flags.Boolean("range"))
+        if (arguments.Count == 2 && !flags.Get(s_range))
         {
             Console.Error.WriteLine(
                 $"Warning: Keys between {GoText.Quote(arguments[0])} and {GoText.Quote(arguments[1])} will be deleted. "
@@ -177,7 +191,7 @@ internal static class KeyCommands
             Thread.Sleep(TimeSpan.FromSeconds(2));
         }
 
-        return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = flags.Boolean("prev-kv") };
+        return new DeleteRangeRequest { Key = key, RangeEnd = end, PrevKv = flags.Get(s_prevKv) };
     }
 
     public static void PrintSimple(Printer printer, RangeResponse response, bool valueOnly = false)
@@ -257,16 +271,16 @@ internal static class KeyCommands
     {
         RangeRequest request = GetRequest(context.Flags, context.Arguments);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        RangeResponse response = context.Flags.Boolean("stream")
+        RangeResponse response = context.Flags.Get(s_stream)
             ? await StreamAsync(client, request, context.CommandTimeout).ConfigureAwait(false)
             : await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(request, options), isRead: true)
                 .ConfigureAwait(false);
-        if (context.Flags.Boolean("count-only") && !context.Printer.IsFields)
+        if (context.Flags.Get(s_countOnly) && !context.Printer.IsFields)
         {
             throw CommandException.BadArguments("--count-only is only for `--write-out=fields`");
         }
 
-        bool valueOnly = context.Flags.Boolean("print-value-only");
+        bool valueOnly = context.Flags.Get(s_printValueOnly);
         if (valueOnly && !context.Printer.IsSimple)
         {
             throw CommandException.BadArguments("print-value-only is only for `--write-out=simple`");
@@ -324,7 +338,7 @@ internal static class KeyCommands
             throw new CommandException(ExitCodes.Error, error);
         }
 
-        var request = new CompactionRequest { Revision = revision, Physical = context.Flags.Boolean("physical") };
+        var request = new CompactionRequest { Revision = revision, Physical = context.Flags.Get(s_physical) };
         await context.CallAsync((calls, options) => new KV.KVClient(calls).CompactAsync(request, options)).ConfigureAwait(false);
         context.Printer.Line($"compacted revision {revision}");
         return ExitCodes.Success;

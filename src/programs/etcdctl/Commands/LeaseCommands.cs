@@ -10,6 +10,9 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "lease grant", "revoke", "timetolive", "list" and "keep-alive" (spec 07 §7.7).</summary>
 internal static class LeaseCommands
 {
+    private static readonly Flag<bool> s_keys = Flag.Boolean("keys", "Also print the keys that are attached to the lease");
+    private static readonly Flag<bool> s_once = Flag.Boolean("once", "Renew the lease once, and exit");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("lease grant", "<ttl>", "Creates a lease with a time to live (TTL) in seconds", "etcdctl lease grant 60",
@@ -18,12 +21,12 @@ internal static class LeaseCommands
             "etcdctl lease revoke 32695410dcc0ca06", _ => { }, RevokeAsync),
         new("lease timetolive", "<leaseID> [options]", "Prints the granted and the remaining TTL of a lease",
             "etcdctl lease timetolive 32695410dcc0ca06 --keys",
-            flags => flags.Add("keys", FlagSet.Kind.Boolean, "false", "Also print the keys that are attached to the lease"),
+            flags => flags.Add(s_keys),
             TimeToLiveAsync),
         new("lease list", "", "Lists the IDs of all leases", "etcdctl lease list", _ => { }, ListAsync),
         new("lease keep-alive", "[options] <leaseID>", "Renews a lease until the command is stopped",
             "etcdctl lease keep-alive 32695410dcc0ca06",
-            flags => flags.Add("once", FlagSet.Kind.Boolean, "false", "Renew the lease once, and exit"), KeepAliveAsync),
+            flags => flags.Add(s_once), KeepAliveAsync),
     ];
 
     private static async Task<int> GrantAsync(CtlContext context)
@@ -94,7 +97,7 @@ internal static class LeaseCommands
     private static async Task<int> TimeToLiveAsync(CtlContext context)
     {
         long id = IdOf(context, "lease timetolive command needs lease ID as argument");
-        bool withKeys = context.Flags.Boolean("keys");
+        bool withKeys = context.Flags.Get(s_keys);
         LeaseTimeToLiveResponse response = await CallAsync(context,
             (calls, options) => new Lease.LeaseClient(calls)
                 .LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id, Keys = withKeys }, options)).ConfigureAwait(false);
@@ -179,7 +182,7 @@ internal static class LeaseCommands
         while (true)
         {
             LeaseKeepAliveResponse response = await RenewAsync(client, id).ConfigureAwait(false);
-            bool once = context.Flags.Boolean("once");
+            bool once = context.Flags.Get(s_once);
             if (response.TTL <= 0)
             {
                 if (once)

@@ -12,6 +12,18 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "limit set", "get", "list" and "delete".</summary>
 internal static class LimitCommands
 {
+    private static readonly Flag<string> s_writesPerSecond = Flag.Text("writes-per-second", "",
+        "Maximum number of puts and lease grants that the user may send to each member per second (user limits only)");
+    private static readonly Flag<string> s_watchers = Flag.Text("watchers", "",
+        "Maximum number of watches that the user may have open on each member (user limits only)");
+    private static readonly Flag<string> s_leases = Flag.Text("leases", "",
+        "Maximum number of leases that the user may hold at the same time (user limits only)");
+    private static readonly Flag<string> s_bytes = Flag.Text("bytes", "",
+        "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB (prefix limits "
+        + "only). Old revisions count until they are compacted");
+    private static readonly Flag<string> s_keys = Flag.Text("keys", "",
+        "Maximum number of keys under the prefix (prefix limits only)");
+
     private const string Subject = "user|prefix <name or prefix>";
 
     public static readonly IReadOnlyList<CtlCommand> All =
@@ -19,16 +31,7 @@ internal static class LimitCommands
         new("limit set", $"{Subject} [options]",
             "Sets resource limits for a user or a key prefix; limits whose flags are omitted stay unchanged",
             "etcdctl limit set prefix /team-a/ --bytes=100MB --keys=10000", flags => flags
-                .Add("writes-per-second", FlagSet.Kind.Text, "",
-                    "Maximum number of puts and lease grants that the user may send to each member per second (user limits only)")
-                .Add("watchers", FlagSet.Kind.Text, "",
-                    "Maximum number of watches that the user may have open on each member (user limits only)")
-                .Add("leases", FlagSet.Kind.Text, "",
-                    "Maximum number of leases that the user may hold at the same time (user limits only)")
-                .Add("bytes", FlagSet.Kind.Text, "",
-                    "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB (prefix limits "
-                    + "only). Old revisions count until they are compacted")
-                .Add("keys", FlagSet.Kind.Text, "", "Maximum number of keys under the prefix (prefix limits only)"),
+                .Add(s_writesPerSecond, s_watchers, s_leases, s_bytes, s_keys),
             SetAsync),
         new("limit get", Subject,
             "Prints the resource limits of a user or a key prefix, and how much of each limit is in use",

@@ -13,6 +13,10 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "lock" and "elect" (spec 07 §9).</summary>
 internal static class LockCommands
 {
+    private static readonly Flag<long> s_ttl = Flag.Seconds("ttl", 10, "TTL of the lease that holds the lock, in seconds");
+    private static readonly Flag<bool> s_listen = Flag.Boolean("listen",
+        "Do not campaign; print each new leader of the election", 'l');
+
     private static readonly TimeSpan s_observePause = TimeSpan.FromMilliseconds(250);
 
     public static readonly IReadOnlyList<CtlCommand> All =
@@ -20,11 +24,10 @@ internal static class LockCommands
         new("lock", "<lockname> [exec-command arg1 arg2 ...]",
             "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped",
             "etcdctl lock build -- make all",
-            flags => flags.Add("ttl", FlagSet.Kind.Seconds, "10", "TTL of the lease that holds the lock, in seconds"), LockAsync),
+            flags => flags.Add(s_ttl), LockAsync),
         new("elect", "<election-name> [proposal]", "Campaigns in a leader election, or observes the election",
             "etcdctl elect primary $(hostname)",
-            flags => flags.Add("listen", FlagSet.Kind.Boolean, "false",
-                "Do not campaign; print each new leader of the election", 'l'),
+            flags => flags.Add(s_listen),
             ElectAsync),
     ];
 
@@ -38,7 +41,7 @@ internal static class LockCommands
         using var signals = new Signals { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         await using CommandLock held = await CommandLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
-            context.Flags.Integer("ttl"), signals.Token).ConfigureAwait(false);
+            context.Flags.Get(s_ttl), signals.Token).ConfigureAwait(false);
         int code;
         if (context.Arguments.Count > 1)
         {
@@ -69,7 +72,7 @@ internal static class LockCommands
             throw CommandException.BadArguments("elect takes one election name argument and an optional proposal argument");
         }
 
-        bool listens = context.Flags.Boolean("listen");
+        bool listens = context.Flags.Get(s_listen);
         if (listens == (context.Arguments.Count == 2))
         {
             throw CommandException.BadArguments(listens ? "proposal given but -l is set" : "no proposal argument but -l not set");

@@ -9,6 +9,9 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "alarm", "defrag", "move-leader" and "downgrade" (spec 07 §8.3, §8.4, §8.6, §8.7).</summary>
 internal static class MaintenanceCommands
 {
+    public static readonly Flag<string> DataDir = Flag.Text("data-dir", "",
+        "Data directory of a stopped member to defragment offline (by running etcdutl), instead of contacting the endpoints");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("alarm list", "", "Lists all active alarms", "etcdctl alarm list", _ => { },
@@ -106,8 +109,7 @@ internal static class MaintenanceCommands
         }
     });
 
-    private static void DefragFlags(FlagSet flags) => EndpointCommands.Cluster(flags.Add("data-dir", FlagSet.Kind.Text, "",
-        "Data directory of a stopped member to defragment offline (by running etcdutl), instead of contacting the endpoints"));
+    private static void DefragFlags(FlagSet flags) => EndpointCommands.Cluster(flags.Add(DataDir));
 
     private static async Task<int> DefragAsync(CtlContext context)
     {

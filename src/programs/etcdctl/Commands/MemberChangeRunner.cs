@@ -9,9 +9,11 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>Runs a change of the membership for as long as --wait allows.</summary>
 internal static class MemberChangeRunner
 {
-    public static FlagSet Flags(FlagSet flags) => flags.Add("wait", FlagSet.Kind.Duration, "0s",
+    public static readonly Flag<TimeSpan> Wait = Flag.Duration("wait", "0s",
         "How long to keep retrying if the cluster rejects the membership change because some members have not yet started, "
         + "connected or caught up");
+
+    public static FlagSet Flags(FlagSet flags) => flags.Add(Wait);
 
     /// <summary>Repeats one request while the cluster is not ready, so that a script can make one change after another.</summary>
     public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)
@@ -66,5 +68,5 @@ internal static class MemberChangeRunner
     }
 
     private static TimeSpan WaitOf(CtlContext context) =>
-        context.Flags.Duration("wait") is { Ticks: > 0 } wait ? wait : TimeSpan.Zero;
+        context.Flags.Get(Wait) is { Ticks: > 0 } wait ? wait : TimeSpan.Zero;
 }

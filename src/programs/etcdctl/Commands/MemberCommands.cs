@@ -9,15 +9,23 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "member add", "remove", "update", "promote", "list" (spec 07 §8.1) and "replace".</summary>
 internal static class MemberCommands
 {
+    private static readonly Flag<bool> s_learner = Flag.Boolean("learner",
+        "Add a learner, which does not vote until it is promoted");
+    private static readonly Flag<bool> s_promote = Flag.Boolean("promote",
+        "Add the member as a learner, wait until it has started and caught up, and then promote it. With this flag, "
+        + "--wait is the timeout for all these steps together, and --wait=0s means no timeout");
+    private static readonly Flag<string> s_name = Flag.Text("name", "",
+        "Name of the learner to promote, as an alternative to passing its ID or name as an argument");
+    private static readonly Flag<string> s_peerUrls = Flag.Text("peer-urls", "",
+        "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old member "
+        + "is still running and the new one gets the same name. To reuse the old member's URLs, specify the old "
+        + "member by its ID, not by its name");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("member add", "<memberName> [options]", "Adds a member to the cluster, and prints the settings to start it with",
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
-            flags => MemberChangeRunner.Flags(PeerUrls(flags))
-                .Add("learner", FlagSet.Kind.Boolean, "false", "Add a learner, which does not vote until it is promoted")
-                .Add("promote", FlagSet.Kind.Boolean, "false",
-                    "Add the member as a learner, wait until it has started and caught up, and then promote it. With this flag, "
-                    + "--wait is the timeout for all these steps together, and --wait=0s means no timeout"),
+            flags => MemberChangeRunner.Flags(PeerUrls(flags)).Add(s_learner, s_promote),
             AddAsync),
         new("member remove", "<memberID|name>", "Removes a member from the cluster", "etcdctl member remove etcd04",
             flags => MemberChangeRunner.Flags(flags), RemoveAsync),
@@ -25,30 +33,24 @@ internal static class MemberCommands
             "etcdctl member update 2be1eb8f84b7f63e --peer-urls=http://192.168.10.118:2380",
             flags => PeerUrls(flags), UpdateAsync),
         new("member promote", "<memberID|name>", "Promotes a learner to a voting member", "etcdctl member promote etcd04",
-            flags => MemberChangeRunner.Flags(flags).Add("name", FlagSet.Kind.Text, "",
-                "Name of the learner to promote, as an alternative to passing its ID or name as an argument"),
+            flags => MemberChangeRunner.Flags(flags).Add(s_name),
             PromoteAsync),
         new("member list", "", "Lists all members of the cluster", "etcdctl --write-out=table member list",
-            flags => flags.Add("consistency", FlagSet.Kind.Text, "l", KeyCommands.ConsistencyHelp), ListAsync),
+            flags => flags.Add(KeyCommands.Consistency), ListAsync),
         new("member replace", "<memberID|name> [options]",
             "Replaces a voting member with a new one, and prints how to start the new member. If the old member is down, it is "
             + "removed before the new one is added. If it is running, it is removed after the new one has become a voter. If "
             + "\"member replace\" is interrupted, run it again",
             "etcdctl member replace etcd03 --peer-urls=http://192.168.10.117:2380",
-            flags => flags
-                .Add("peer-urls", FlagSet.Kind.Text, "",
-                    "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old member "
-                    + "is still running and the new one gets the same name. To reuse the old member's URLs, specify the old "
-                    + "member by its ID, not by its name")
-                .Add("name", FlagSet.Kind.Text, "", "Name of the new member; by default, the name of the old one")
-                .Add("wait", FlagSet.Kind.Duration, "0s",
-                    "How long to wait for the replacement to finish before exiting with code 5; 0s means no limit"),
+            flags => flags.Add(s_peerUrls, s_name.WithHelp("Name of the new member; by default, the name of the old one"))
+                .Add(MemberChangeRunner.Wait.WithHelp(
+                    "How long to wait for the replacement to finish before exiting with code 5; 0s means no limit")),
             ReplaceAsync),
         MemberStatusCommand.Command,
     ];
 
     private static FlagSet PeerUrls(FlagSet flags) =>
-        flags.Add("peer-urls", FlagSet.Kind.Text, "", "Comma-separated peer URLs of the member (required)");
+        flags.Add(s_peerUrls.WithHelp("Comma-separated peer URLs of the member (required)"));
 
     private static async Task<int> AddAsync(CtlContext context)
     {
@@ -64,15 +66,15 @@ internal static class MemberCommands
                     .Select(argument => $", did you mean --peer-urls={argument}")));
         }
 
-        string urls = context.Flags.Text("peer-urls");
+        string urls = context.Flags.Get(s_peerUrls);
         if (urls.Length == 0)
         {
             throw CommandException.BadArguments("member peer urls not provided");
         }
 
         string name = context.Arguments[0];
-        var request = new MemberAddRequest { IsLearner = context.Flags.Boolean("learner"), PeerURLs = { Checked(urls) } };
-        if (context.Flags.Boolean("promote"))
+        var request = new MemberAddRequest { IsLearner = context.Flags.Get(s_learner), PeerURLs = { Checked(urls) } };
+        if (context.Flags.Get(s_promote))
         {
             return await MemberChangeRunner.RunStepsAsync(context, (client, progress, limit) =>
                 client.AddAndPromoteMemberAsync(name, request.PeerURLs, progress, limit)).ConfigureAwait(false);
@@ -117,8 +119,8 @@ internal static class MemberCommands
 
         var replacement = new MemberReplacement(old)
         {
-            NewName = context.Flags.Text("name"),
-            NewPeerUrls = context.Flags.Text("peer-urls") is { Length: > 0 } urls ? Checked(urls) : [],
+            NewName = context.Flags.Get(s_name),
+            NewPeerUrls = context.Flags.Get(s_peerUrls) is { Length: > 0 } urls ? Checked(urls) : [],
         };
         return MemberChangeRunner.RunStepsAsync(context,
             (client, progress, limit) => client.ReplaceMemberAsync(replacement, progress, limit));
@@ -142,7 +144,7 @@ internal static class MemberCommands
     private static async Task<int> UpdateAsync(CtlContext context)
     {
         var member = MemberArgument.Of(context);
-        string urls = context.Flags.Text("peer-urls");
+        string urls = context.Flags.Get(s_peerUrls);
         if (urls.Length == 0)
         {
             throw CommandException.BadArguments("member peer urls not provided");
@@ -160,7 +162,7 @@ internal static class MemberCommands
 
     private static async Task<int> PromoteAsync(CtlContext context)
     {
-        string name = context.Flags.Text("name");
+        string name = context.Flags.Get(s_name);
         if (name.Length > 0 && context.Arguments.Count > 0)
         {
             throw CommandException.BadArguments("give a member ID or --name, not both");
@@ -170,7 +172,7 @@ internal static class MemberCommands
         ulong id = 0;
         MemberPromoteResponse response = await MemberChangeRunner.RunAsync(context, async client =>
         {
-            id = await (member?.FindLearnerAsync(client, waits: context.Flags.Duration("wait") > TimeSpan.Zero)
+            id = await (member?.FindLearnerAsync(client, waits: context.Flags.Get(MemberChangeRunner.Wait) > TimeSpan.Zero)
                 ?? MemberArgument.FindNamedLearnerAsync(client, name)).ConfigureAwait(false);
             return await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
                 .MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options), isRead: false).ConfigureAwait(false);
@@ -182,7 +184,7 @@ internal static class MemberCommands
 
     private static async Task<int> ListAsync(CtlContext context)
     {
-        bool isLinearizable = context.Flags.Text("consistency") switch
+        bool isLinearizable = context.Flags.Get(KeyCommands.Consistency) switch
         {
             "l" => true,
             "s" => false,

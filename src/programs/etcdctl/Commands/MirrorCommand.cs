@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Tools;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -9,6 +10,33 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class MirrorCommand
 {
+    private static readonly Flag<string> s_prefix = Flag.Text("prefix", "", "Mirror only the keys with this prefix");
+    private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
+        "Mirror only the changes from this revision on, and skip the initial copy of the existing keys. With 0 or 1, the "
+        + "existing keys are copied first");
+    private static readonly Flag<long> s_maxTxnOps = Flag.Integer("max-txn-ops", 128,
+        "Maximum number of operations in a transaction at the destination");
+    private static readonly Flag<string> s_destPrefix = Flag.Text("dest-prefix", "",
+        "Prefix that replaces --prefix in the keys at the destination");
+    private static readonly Flag<bool> s_noDestPrefix = Flag.Boolean("no-dest-prefix",
+        "Strip the prefix given in --prefix from each key that is written to the destination");
+    private static readonly Flag<string> s_destProfile = Flag.Text("dest-profile", "",
+        "Profile with the CAs and the credentials for the destination");
+    private static readonly Flag<string> s_destCert = Flag.Text("dest-cert", "",
+        "File with the TLS client certificate for the destination");
+    private static readonly Flag<string> s_destKey = Flag.Text("dest-key", "", "File with the private key of --dest-cert");
+    private static readonly Flag<string> s_destCaCert = Flag.Text("dest-cacert", "",
+        "File with the CA certificates that verify the destination's certificates");
+    private static readonly Flag<bool> s_destInsecureTransport = Flag.Boolean("dest-insecure-transport",
+        "Connect to the destination without TLS, unless its URL begins with https://. Setting --dest-cacert or --dest-cert "
+        + "also turns TLS on", initial: true);
+    private static readonly Flag<string> s_destUser = Flag.Text("dest-user", "",
+        "User to authenticate as at the destination, in the form NAME or NAME:PASSWORD");
+    private static readonly Flag<string> s_destPassword = Flag.Text("dest-password", "", "Password of --dest-user");
+
+    public static readonly CredentialFlags Destination =
+        new(s_destProfile, s_destCert, s_destKey, s_destCaCert, s_destInsecureTransport, s_destUser, s_destPassword);
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("make-mirror", "[options] <destination>", "Copies keys to another cluster, and then keeps the copies up to date",
@@ -16,23 +44,8 @@ internal static class MirrorCommand
     ];
 
     private static void Flags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Text, "", "Mirror only the keys with this prefix")
-        .Add("rev", FlagSet.Kind.Integer, "0",
-            "Mirror only the changes from this revision on, and skip the initial copy of the existing keys. With 0 or 1, the "
-            + "existing keys are copied first")
-        .Add("max-txn-ops", FlagSet.Kind.Integer, "128", "Maximum number of operations in a transaction at the destination")
-        .Add("dest-prefix", FlagSet.Kind.Text, "", "Prefix that replaces --prefix in the keys at the destination")
-        .Add("no-dest-prefix", FlagSet.Kind.Boolean, "false",
-            "Strip the prefix given in --prefix from each key that is written to the destination")
-        .Add("dest-profile", FlagSet.Kind.Text, "", "Profile with the CAs and the credentials for the destination")
-        .Add("dest-cert", FlagSet.Kind.Text, "", "File with the TLS client certificate for the destination")
-        .Add("dest-key", FlagSet.Kind.Text, "", "File with the private key of --dest-cert")
-        .Add("dest-cacert", FlagSet.Kind.Text, "", "File with the CA certificates that verify the destination's certificates")
-        .Add("dest-insecure-transport", FlagSet.Kind.Boolean, "true",
-            "Connect to the destination without TLS, unless its URL begins with https://. Setting --dest-cacert or --dest-cert "
-            + "also turns TLS on")
-        .Add("dest-user", FlagSet.Kind.Text, "", "User to authenticate as at the destination, in the form NAME or NAME:PASSWORD")
-        .Add("dest-password", FlagSet.Kind.Text, "", "Password of --dest-user");
+        .Add(s_prefix, s_rev, s_maxTxnOps, s_destPrefix, s_noDestPrefix, s_destProfile, s_destCert, s_destKey, s_destCaCert,
+            s_destInsecureTransport, s_destUser, s_destPassword);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -41,23 +54,24 @@ internal static class MirrorCommand
             throw CommandException.BadArguments("make-mirror takes one destination argument");
         }
 
-        await using EtcdClient destination = await context.ConnectToDestinationAsync(context.Arguments[0]).ConfigureAwait(false);
+        await using EtcdClient destination =
+            await context.ConnectToDestinationAsync(context.Arguments[0], Destination).ConfigureAwait(false);
         await using EtcdClient source = await context.ConnectAsync().ConfigureAwait(false);
-        string to = context.Flags.Text("dest-prefix");
-        bool hasNone = context.Flags.Boolean("no-dest-prefix");
+        string to = context.Flags.Get(s_destPrefix);
+        bool hasNone = context.Flags.Get(s_noDestPrefix);
         if (to.Length > 0 && hasNone)
         {
             throw CommandException.BadArguments(
                 "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one");
         }
 
-        ByteString from = ByteString.CopyFromUtf8(context.Flags.Text("prefix"));
-        long revision = context.Flags.Integer("rev");
+        ByteString from = ByteString.CopyFromUtf8(context.Flags.Get(s_prefix));
+        long revision = context.Flags.Get(s_rev);
 
         // Keep the prefix even if --rev is set. The original etcdctl drops it then, so that changes are written to other keys of
         // the destination.
         ByteString target = to.Length == 0 && !hasNone ? from : ByteString.CopyFromUtf8(to);
-        int maxOperations = (int)Math.Clamp(context.Flags.Integer("max-txn-ops"), 1, int.MaxValue);
+        int maxOperations = (int)Math.Clamp(context.Flags.Get(s_maxTxnOps), 1, int.MaxValue);
         var mirror = new Mirror(destination, from, target, maxOperations);
         using var reports = new Timer(_ => context.Printer.Line($"{mirror.Applied}"), null, TimeSpan.FromSeconds(30),
             TimeSpan.FromSeconds(30));

@@ -22,16 +22,15 @@ internal static class OfflineCommands
 
     /// <summary>Whether a command line is one of these commands, which ignore the variables and flags for connections.</summary>
     public static bool Includes(CtlCommand command, FlagSet flags) =>
-        All.Contains(command) || (command.Path == "defrag" && flags.Text("data-dir").Length > 0);
+        All.Contains(command) || (command.Path == "defrag" && flags.Get(MaintenanceCommands.DataDir).Length > 0);
 
     /// <summary>Returns the arguments for etcdutl: the command with its own flags, and the output format.</summary>
     public static IReadOnlyList<string> ArgumentsOf(CtlCommand command, FlagSet flags, IReadOnlyList<string> positional)
     {
         var own = new FlagSet();
         command.Flags(own);
-        IEnumerable<string> given = own.All.Select(flag => flag.Name).Append("write-out")
-            .Where(name => name != "cluster" && flags.IsSet(name));
-        return [.. command.Words, .. given.Select(name => $"--{name}={flags.Text(name)}"), "--", .. positional];
+        IEnumerable<FlagSet.Flag> passed = own.Add(CommonFlags.Format).All.Except([EndpointCommands.AllMembers.Definition]);
+        return [.. command.Words, .. flags.ToArguments(passed), "--", .. positional];
     }
 
     public static Task<int> RunAsync(CtlContext context)

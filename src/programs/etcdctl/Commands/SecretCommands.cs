@@ -4,6 +4,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
+using Quorate.Tools;
 using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
 
@@ -12,48 +13,47 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "cluster secret", which create and change the file with a cluster's CAs.</summary>
 internal static class SecretCommands
 {
+    private static readonly Flag<string> s_trustPeerCa = Flag.Text("trust-peer-ca", "",
+        "File with the peer CAs of a running cluster, which stay trusted until they are retired");
+    private static readonly Flag<string> s_trustClientCa = Flag.Text("trust-client-ca", "",
+        "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise");
+    private static readonly Flag<bool> s_force = Flag.Boolean("force", "Do not ask the cluster");
+    private static readonly Flag<string> s_ca = Flag.Choice("ca", "", ["peer", "client"],
+        "Print only the trusted CAs of a port as PEM: peer or client");
+    public static readonly Flag<TimeSpan> Lifetime = Flag.LongDuration("lifetime", "87600h", "Lifetime of the new CAs")
+        .Where(lifetime => lifetime.TotalSeconds >= 1, "must be at least 1s");
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("cluster secret new", "<file> [options]",
             "Creates a cluster secret: a file with the CAs from which members issue their own certificates",
-            "etcdctl cluster secret new cluster.secret", flags => AddLifetime(flags)
-                .Add("trust-peer-ca", FlagSet.Kind.Text, "",
-                    "File with the peer CAs of a running cluster, which stay trusted until they are retired")
-                .Add("trust-client-ca", FlagSet.Kind.Text, "",
-                    "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise"),
+            "etcdctl cluster secret new cluster.secret", flags => flags
+                .Add(s_trustPeerCa, s_trustClientCa, Lifetime, CommonFlags.SimpleOrJson),
             context => Task.FromResult(Create(context))),
         new("cluster secret rotate", "<file> [options]",
             "Replaces the CAs in a cluster secret. The previous CAs stay trusted, so members may get the file in any order",
-            "etcdctl cluster secret rotate cluster.secret", flags => AddLifetime(flags),
+            "etcdctl cluster secret rotate cluster.secret", flags => flags.Add(Lifetime, CommonFlags.SimpleOrJson),
             context => Task.FromResult(Rotate(context))),
         new("cluster secret retire", "<file> [options]",
             "Removes the previous CAs from a cluster secret, after checking that the cluster no longer uses them",
             "etcdctl --endpoints=10.0.0.1 cluster secret retire cluster.secret",
-            flags => flags.Add("force", FlagSet.Kind.Boolean, "false", "Do not ask the cluster"), RetireAsync),
+            flags => flags.Add(s_force, CommonFlags.SimpleOrJson), RetireAsync),
         new("cluster secret show", "<file> [options]", "Prints the generation and the CAs of a cluster secret, but not its keys",
             "etcdctl cluster secret show cluster.secret --ca=client > ca.crt",
-            flags => flags.Add("ca", FlagSet.Kind.Text, "", "Print only the trusted CAs of a port as PEM: peer or client"),
+            flags => flags.Add(s_ca, CommonFlags.SimpleOrJson),
             context => Task.FromResult(Show(context))),
     ];
-
-    /// <remarks><see cref="FlagSet.Duration"/> is for timeouts, and would shorten a lifetime to 24 days.</remarks>
-    public static TimeSpan ReadLifetime(FlagSet flags) =>
-        Durations.TryParse(flags.Text("lifetime"), out TimeSpan lifetime) && lifetime.TotalSeconds >= 1 ? lifetime
-            : throw CommandException.BadArguments("--lifetime must be at least 1s");
-
-    private static FlagSet AddLifetime(FlagSet flags) =>
-        flags.Add("lifetime", FlagSet.Kind.Duration, "87600h", "Lifetime of the new CAs");
 
     private static int Create(CtlContext context)
     {
         string path = ReadPath(context);
-        var secret = ClusterSecret.Create(DateTimeOffset.UtcNow, ReadLifetime(context.Flags), ReadCas("trust-peer-ca"),
-            ReadCas("trust-client-ca"));
+        var secret = ClusterSecret.Create(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime), ReadCas(s_trustPeerCa),
+            ReadCas(s_trustClientCa));
         PrivateFile.Create(path, secret.Export());
         return Print(context, secret, $"Created {path}. Copy it to each member, and start them with --cluster-secret.");
 
-        X509Certificate2Collection ReadCas(string flag) =>
-            context.Flags.Text(flag) is { Length: > 0 } file ? PemFile.Certificates(file, PemFile.Read(file)) : [];
+        X509Certificate2Collection ReadCas(Flag<string> flag) =>
+            context.Flags.Get(flag) is { Length: > 0 } file ? PemFile.Certificates(file, PemFile.Read(file)) : [];
     }
 
     private static int Rotate(CtlContext context)
@@ -66,7 +66,7 @@ internal static class SecretCommands
                 + "file to all members, and then run `etcdctl cluster secret retire`");
         }
 
-        secret = secret.Rotate(DateTimeOffset.UtcNow, ReadLifetime(context.Flags));
+        secret = secret.Rotate(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime));
         PrivateFile.Replace(path, secret.Export());
         return Print(context, secret, $"Rotated {path} to generation {secret.Generation}. Copy it to each member, and issue new "
             + "credentials. `etcdctl member status` shows what is left to do.");
@@ -78,7 +78,7 @@ internal static class SecretCommands
         ClusterSecret secret = ClusterSecret.Open(path).Read();
         if (secret.TrustsPrevious)
         {
-            if (!context.Flags.Boolean("force")
+            if (!context.Flags.Get(s_force)
                 && await FindObstacleAsync(context, path, secret).ConfigureAwait(false) is { } why)
             {
                 throw new CommandException(ExitCodes.Error, $"{path} was not changed. {why} --force retires the CAs anyway.");
@@ -92,7 +92,7 @@ internal static class SecretCommands
 
     private static async Task<string?> FindObstacleAsync(CtlContext context, string path, ClusterSecret secret)
     {
-        context.Flags.Set("cluster-secret", path);
+        context.Flags.Set(ConnectionFlags.SecretFile.Name, path);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         IReadOnlyList<MemberObservation> members = (await client.GetVerdictAsync().ConfigureAwait(false)).Members;
         if (members.All(member => member.Secret?.Fingerprint != secret.Fingerprint))
@@ -106,19 +106,14 @@ internal static class SecretCommands
     private static int Show(CtlContext context)
     {
         ClusterSecret secret = ClusterSecret.Open(ReadPath(context)).Read();
-        if (!context.Flags.IsSet("ca"))
+        if (!context.Flags.IsSet(s_ca))
         {
             return Print(context, secret, string.Join('\n', ListCas(secret).Select(each =>
                 $"{each.Use}: {GoText.Quote(each.Ca.Subject)} {Expiry.Of(each.Ca).Describe(DateTimeOffset.UtcNow)}")
                 .Prepend($"generation {secret.Generation}, fingerprint {secret.Fingerprint}")));
         }
 
-        CertificateAuthority authority = context.Flags.Text("ca") switch
-        {
-            "peer" => secret.Peers,
-            "client" => secret.Clients,
-            _ => throw CommandException.BadArguments("--ca must be peer or client"),
-        };
+        CertificateAuthority authority = context.Flags.Get(s_ca) == "peer" ? secret.Peers : secret.Clients;
         context.Printer.Line(Credential.ToPem(authority.Anchors.Certificates).TrimEnd());
         return ExitCodes.Success;
     }
@@ -130,16 +125,12 @@ internal static class SecretCommands
         .. secret.Clients.Previous.Select(each => ("previous client", each)),
     ];
 
-    private static string ReadPath(CtlContext context)
+    private static string ReadPath(CtlContext context) => context.Arguments switch
     {
-        context.RequireSimpleOrJson();
-        return context.Arguments switch
-        {
-            [{ Length: > 0 } path and not "-"] => path,
-            [] when context.Flags.Text("cluster-secret") is { Length: > 0 } path => path,
-            _ => throw CommandException.BadArguments($"{context.Command.Path} takes the path of one file"),
-        };
-    }
+        [{ Length: > 0 } path and not "-"] => path,
+        [] when context.Flags.Get(ConnectionFlags.SecretFile) is { Length: > 0 } path => path,
+        _ => throw CommandException.BadArguments($"{context.Command.Path} takes the path of one file"),
+    };
 
     private static int Print(CtlContext context, ClusterSecret secret, string text)
     {

@@ -6,6 +6,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
 using Quorate.Storage.Files;
+using Quorate.Tools;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -27,7 +28,8 @@ internal static class SnapshotCommand
 
         _ = context.Printer;
         IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
-        if (endpoints.Count > 1 && (context.Flags.IsSet("endpoints") || !context.Flags.IsSet("profile")))
+        if (endpoints.Count > 1
+            && (context.Flags.IsSet(ConnectionFlags.EndpointUrls) || !context.Flags.IsSet(ConnectionFlags.ProfileFile)))
         {
             throw new CommandException(ExitCodes.Interrupted,
                 $"snapshot must be requested to one selected node, not multiple [{string.Join(' ', endpoints)}]");
@@ -113,7 +115,7 @@ internal static class SnapshotCommand
         long started = Stopwatch.GetTimestamp();
 
         // Use a time limit only if the user has set one, because a large database takes long.
-        using var limit = new CancellationTokenSource(context.Flags.IsSet("command-timeout") ? context.CommandTimeout
+        using var limit = new CancellationTokenSource(context.Flags.IsSet(ConnectionFlags.CommandTimeout) ? context.CommandTimeout
             : Timeout.InfiniteTimeSpan);
         using AsyncServerStreamingCall<SnapshotResponse> stream = await client
             .OpenAsync((calls, callOptions) => new Maintenance.MaintenanceClient(calls)

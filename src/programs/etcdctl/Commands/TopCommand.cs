@@ -9,20 +9,25 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "top": who loads the cluster.</summary>
 internal static class TopCommand
 {
+    private static readonly Flag<string> s_by = Flag.Choice("by", "caller", ["caller", "user", "prefix", "member"],
+        "What the rows are: caller (user and host), user, prefix or member");
+    private static readonly Flag<string> s_sort = Flag.Choice("sort", "share", TopReport.Sorts,
+        "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together)");
+    private static readonly Flag<TimeSpan> s_window = Flag.Duration("window", "1m0s",
+        "How far to look back, from 1s to 1h; rounded up by at most 5s")
+        .Where(window => window.TotalSeconds is >= 1 and <= 3600, "must be between 1s and 1h");
+    private static readonly Flag<long> s_depth = Flag.Unsigned("depth", 0,
+        "With --by=prefix, group at this level, from 1 to 6. 0 lists all levels; a folder includes its subfolders")
+        .Where(depth => depth <= 6, "must be between 0 and 6");
+    private static readonly Flag<bool> s_once = Flag.Boolean("once", "Print once, even on a terminal");
+    private static readonly Flag<int> s_limit = CommonFlags.Limit(15, "Number of rows to show");
     private static readonly TimeSpan s_refresh = TimeSpan.FromSeconds(2);
 
     public static readonly CtlCommand Command = new("top", "[options]",
         "Shows who loads the cluster, summed over all members. TIME/S is how long calls were in progress per second. On a "
         + "terminal it refreshes until you press Ctrl+C; in a pipe it prints once. Users without the root role see only "
         + "themselves", "etcdctl top --by=prefix --sort=bytes", flags => flags
-            .Add("by", FlagSet.Kind.Text, "caller", "What the rows are: caller (user and host), user, prefix or member")
-            .Add("sort", FlagSet.Kind.Text, "share",
-                "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together)")
-            .Add("window", FlagSet.Kind.Duration, "1m0s", "How far to look back, from 1s to 1h; rounded up by at most 5s")
-            .Add("depth", FlagSet.Kind.Unsigned, "0",
-                "With --by=prefix, group at this level, from 1 to 6. 0 lists all levels; a folder includes its subfolders")
-            .Add("limit", FlagSet.Kind.Unsigned, "15", "Maximum number of rows; 0 for all")
-            .Add("once", FlagSet.Kind.Boolean, "false", "Print once, even on a terminal"),
+            .Add(s_by, s_sort, s_window, s_depth, s_once, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)
@@ -38,7 +43,7 @@ internal static class TopCommand
         {
             context.Printer.Print(null, () => { }, output.WriteJson);
         }
-        else if (Console.IsOutputRedirected || context.Flags.Boolean("once") || context.Variable("TERM") == "dumb")
+        else if (Console.IsOutputRedirected || context.Flags.Get(s_once) || context.Variable("TERM") == "dumb")
         {
             context.Printer.Write(output.ToText(hasBorders: context.Format == "table"));
         }
@@ -53,14 +58,7 @@ internal static class TopCommand
     private static string? FindError(CtlContext context) => context.Flags switch
     {
         _ when context.Arguments.Count > 0 => "top takes no arguments",
-        _ when context.Format is "fields" or "protobuf" => "top supports only the output formats simple, table and json",
-        var flags when flags.Text("by") is not ("caller" or "user" or "prefix" or "member") =>
-            "--by must be caller, user, prefix or member",
-        var flags when !TopReport.Sorts.Contains(flags.Text("sort")) =>
-            $"--sort must be one of {string.Join(", ", TopReport.Sorts)}",
-        var flags when flags.Duration("window").TotalSeconds is < 1 or > 3600 => "--window must be between 1s and 1h",
-        var flags when flags.Integer("depth") is < 0 or > 6 => "--depth must be between 0 and 6",
-        var flags when flags.IsSet("depth") && flags.Text("by") != "prefix" => "--depth needs --by=prefix",
+        var flags when flags.IsSet(s_depth) && flags.Get(s_by) != "prefix" => "--depth needs --by=prefix",
         _ => null,
     };
 
@@ -86,16 +84,15 @@ internal static class TopCommand
     {
         FlagSet flags = context.Flags;
         TopReport report =
-            await TopReport.ReadAsync(client, flags.Duration("window"), flags.Text("sort"), cancellation).ConfigureAwait(false);
-        IEnumerable<TopRow> rows = flags.Text("by") switch
+            await TopReport.ReadAsync(client, flags.Get(s_window), flags.Get(s_sort), cancellation).ConfigureAwait(false);
+        IEnumerable<TopRow> rows = flags.Get(s_by) switch
         {
             "prefix" when report.IsOwnOnly =>
                 throw new CommandException(ExitCodes.Error, "permission denied: --by=prefix needs the root role"),
-            "prefix" => report.ByPrefix((int)flags.Integer("depth")),
+            "prefix" => report.ByPrefix((int)flags.Get(s_depth)),
             "member" => report.ByMember(),
             var by => report.ByCaller(withHost: by == "caller"),
         };
-        int limit = flags.Integer("limit") > 0 ? int.CreateSaturating(flags.Integer("limit")) : int.MaxValue;
-        return new TopOutput(report, flags.Text("by"), [.. rows], limit, flags.Duration("window"), context.IsHex);
+        return new TopOutput(report, flags.Get(s_by), [.. rows], flags.Get(s_limit), flags.Get(s_window), context.IsHex);
     }
 }

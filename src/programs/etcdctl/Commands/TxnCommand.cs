@@ -10,14 +10,16 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "txn". It reads its comparisons and requests from standard input (spec 07 §7.4).</summary>
 internal static class TxnCommand
 {
+    private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
+        "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests", 'i');
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("txn", "[options]",
             "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
             + "comparisons, requests to run if all comparisons hold, and requests to run otherwise",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
-            flags => flags.Add("interactive", FlagSet.Kind.Boolean, "false",
-                "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests", 'i'),
+            flags => flags.Add(s_interactive),
             RunAsync),
     ];
 
@@ -91,7 +93,7 @@ internal static class TxnCommand
         }
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        bool prompts = context.Flags.Boolean("interactive");
+        bool prompts = context.Flags.Get(s_interactive);
         var request = new TxnRequest();
         Prompt(context, prompts, "compares:");
         request.Compare.AddRange(Section(ParseCompare));

@@ -13,6 +13,14 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class WatchCommand
 {
+    private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
+        "Read the commands \"watch\" and \"progress\" from standard input, one per line", 'i');
+    private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix", "Watch all keys that begin with the given key");
+    private static readonly Flag<long> s_rev = Flag.Integer("rev", 0, "Revision to start from; 0 means the next change");
+    private static readonly Flag<bool> s_prevKv = Flag.Boolean("prev-kv", "Also print each changed key with its previous value");
+    private static readonly Flag<bool> s_progressNotify = Flag.Boolean("progress-notify",
+        "Print the current revision periodically while nothing changes");
+
     private const string KeyVariable = "ETCDCTL_WATCH_KEY";
 
     public static readonly IReadOnlyList<CtlCommand> All =
@@ -20,20 +28,15 @@ internal static class WatchCommand
         new("watch", "[options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]",
             "Prints the changes of a key or a range of keys as they happen, and optionally runs a command for each change",
             "etcdctl watch --prefix dir/ -- sh -c 'env | grep ETCD_WATCH_'",
-            flags => Flags(flags).Add("interactive", FlagSet.Kind.Boolean, "false",
-                "Read the commands \"watch\" and \"progress\" from standard input, one per line", 'i'),
+            flags => Flags(flags).Add(s_interactive),
             RunAsync),
     ];
 
-    private static FlagSet Flags(FlagSet flags) => flags
-        .Add("prefix", FlagSet.Kind.Boolean, "false", "Watch all keys that begin with the given key")
-        .Add("rev", FlagSet.Kind.Integer, "0", "Revision to start from; 0 means the next change")
-        .Add("prev-kv", FlagSet.Kind.Boolean, "false", "Also print each changed key with its previous value")
-        .Add("progress-notify", FlagSet.Kind.Boolean, "false", "Print the current revision periodically while nothing changes");
+    private static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_rev, s_prevKv, s_progressNotify);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
-        bool isInteractive = context.Flags.Boolean("interactive");
+        bool isInteractive = context.Flags.Get(s_interactive);
         (WatchCreateRequest Request, string[] Command)? first = isInteractive
             ? null
             : Parse(context, context.Flags, context.Arguments, context.Dashes);
@@ -159,11 +162,11 @@ internal static class WatchCommand
         {
             Key = ByteString.CopyFrom(GoText.ToBytes(key)),
             RangeEnd = ByteString.CopyFrom(GoText.ToBytes(end)),
-            StartRevision = flags.Integer("rev"),
-            PrevKv = flags.Boolean("prev-kv"),
-            ProgressNotify = flags.Boolean("progress-notify"),
+            StartRevision = flags.Get(s_rev),
+            PrevKv = flags.Get(s_prevKv),
+            ProgressNotify = flags.Get(s_progressNotify),
         };
-        if (flags.Boolean("prefix"))
+        if (flags.Get(s_prefix))
         {
             if (end.Length > 0)
             {
@@ -191,7 +194,7 @@ internal static class WatchCommand
         }
 
         Print(printer, response);
-        if (response.Canceled && !context.Flags.Boolean("interactive"))
+        if (response.Canceled && !context.Flags.Get(s_interactive))
         {
             throw new CommandException(ExitCodes.Interrupted, "watch is canceled by the server");
         }

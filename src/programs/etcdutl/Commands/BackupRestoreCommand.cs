@@ -9,23 +9,30 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>backup restore: the data directory of a member of a new cluster, with the keys of one moment.</summary>
 internal static class BackupRestoreCommand
 {
+    private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",
+        "Data directory to create, which must be missing or empty (required)").Required();
+    private static readonly Flag<long> s_revision = Flag.Unsigned("revision", 0,
+        "Revision to restore; without --revision and --time, the latest one");
+    private static readonly Flag<DateTimeOffset?> s_time = Flag.Time("time",
+        $"Point in time to restore, such as {Moments.Examples}");
+    private static readonly Flag<string> s_history = Flag.Text("history", "",
+        "Backup series to restore from, such as history-0001. A backup starts a new series "
+        + "whenever the cluster is wiped or restored; \"backup list\" shows them");
+    private static readonly Flag<string> s_point = Flag.Text("point", "",
+        "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
+        + "that all members get identical data");
+    private static readonly Flag<TimeSpan> s_leaseTtl = Flag.Text("lease-ttl", "1d",
+        "TTL for restored leases whose original TTL is not in the backup")
+        .Select(text => BackupRunCommand.ParseDays("lease-ttl", text));
+    private static readonly Flag<bool> s_exact = Flag.Boolean("exact",
+        "Start the new cluster at exactly the restored revision; you must then restart all clients of the old cluster. By "
+        + "default, the revision is increased by at least a billion, so that clients notice the restore");
+
     /// <summary>The flags whose effect the token of --point includes.</summary>
-    private static readonly string[] s_inToken = ["revision", "time", "history", "exact", "lease-ttl"];
+    private static readonly FlagSet.Flag[] s_inToken = [s_revision, s_time, s_history, s_exact, s_leaseTtl];
 
     public static void Flags(FlagSet flags) => StoreFlags.Add(RestoreFlags.AddMember(flags)
-        .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to create, which must be missing or empty (required)")
-        .Add("revision", FlagSet.Kind.Unsigned, "0", "Revision to restore; without --revision and --time, the latest one")
-        .Add("time", FlagSet.Kind.Text, "", $"Point in time to restore, such as {Moments.Examples}")
-        .Add("history", FlagSet.Kind.Text, "",
-            "Backup series to restore from, such as history-0001. A backup starts a new series "
-            + "whenever the cluster is wiped or restored; \"backup list\" shows them")
-        .Add("point", FlagSet.Kind.Text, "",
-            "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
-            + "that all members get identical data")
-        .Add("lease-ttl", FlagSet.Kind.Text, "1d", "TTL for restored leases whose original TTL is not in the backup")
-        .Add("exact", FlagSet.Kind.Boolean, "false",
-            "Start the new cluster at exactly the restored revision; you must then restart all clients of the old cluster. By "
-            + "default, the revision is increased by at least a billion, so that clients notice the restore"));
+        .Add(s_dataDir, s_revision, s_time, s_history, s_point, s_leaseTtl, s_exact));
 
     public static int Run(UtlContext context)
     {
@@ -33,22 +40,22 @@ internal static class BackupRestoreCommand
         CheckArguments(context);
         var request = new RestoreRequest
         {
-            History = flags.IsSet("history") ? flags.Text("history") : null,
-            Revision = flags.Integer("revision"),
-            Time = flags.IsSet("time") ? Moments.Parse("time", flags.Text("time"), TimeProvider.System) : null,
+            History = flags.IsSet(s_history) ? flags.Get(s_history) : null,
+            Revision = flags.Get(s_revision),
+            Time = flags.Get(s_time),
         };
-        long leaseSeconds = (long)Math.Ceiling(BackupRunCommand.ParseDays("lease-ttl", flags.Text("lease-ttl")).TotalSeconds);
+        long leaseSeconds = (long)Math.Ceiling(flags.Get(s_leaseTtl).TotalSeconds);
         using IBackupStore store = StoreFlags.Open(flags, context.Arguments[0]);
         var catalog = BackupCatalog.Load(store);
         NewCluster cluster = SnapshotRestoreCommand.ReadCluster(flags);
-        RestorePoint? point = flags.IsSet("point") ? null : RestorePoint.Find(catalog, request);
+        RestorePoint? point = flags.IsSet(s_point) ? null : RestorePoint.Find(catalog, request);
         RestorePlan plan = point is null
-            ? RestoreToken.Parse(flags.Text("point"), catalog)
-            : BackupRestore.Plan(catalog, point, flags.Boolean("exact"), cluster.Members.Count, TimeProvider.System,
+            ? RestoreToken.Parse(flags.Get(s_point), catalog)
+            : BackupRestore.Plan(catalog, point, flags.Get(s_exact), cluster.Members.Count, TimeProvider.System,
                 leaseSeconds);
-        string data = flags.Text("data-dir");
+        string data = flags.Get(s_dataDir);
         BackupRestore.Result result;
-        using (var target = RestoreTarget.Claim(data, flags.IsSet("wal-dir") ? flags.Text("wal-dir") : null))
+        using (var target = RestoreTarget.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir) : null))
         using (var progress = new ConsoleProgress())
         {
             result = BackupRestore.Run(catalog, plan, target, cluster, progress.Show);
@@ -84,17 +91,17 @@ internal static class BackupRestoreCommand
             throw CommandException.BadArguments("backup restore requires exactly one argument, the location of the backup");
         }
 
-        if (flags.IsSet("revision") && flags.IsSet("time"))
+        if (flags.IsSet(s_revision) && flags.IsSet(s_time))
         {
             throw CommandException.BadArguments("give --revision or --time, not both");
         }
 
-        if (flags.IsSet("point") && s_inToken.FirstOrDefault(flags.IsSet) is { } other)
+        if (flags.IsSet(s_point) && s_inToken.FirstOrDefault(flags.IsSet) is { } other)
         {
-            throw CommandException.BadArguments($"--point already determines the state to restore: omit --{other}");
+            throw CommandException.BadArguments($"--point already determines the state to restore: omit --{other.Name}");
         }
 
-        if (flags.Text("data-dir").Length == 0)
+        if (flags.Get(s_dataDir).Length == 0)
         {
             throw CommandException.BadArguments("--data-dir is empty: name the directory to create");
         }

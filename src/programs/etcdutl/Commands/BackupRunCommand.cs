@@ -15,19 +15,23 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>backup run: follows a cluster until a signal ends it.</summary>
 internal static class BackupRunCommand
 {
+    private static readonly Flag<string> s_to = Flag.Text("to", "", "Folder or s3://bucket/prefix for the backup (required)")
+        .Required();
+    private static readonly Flag<string> s_keep = Flag.Text("keep", "",
+        "How long to keep old snapshots and changes in the backup, such as 7d or 36h; by default, nothing is deleted");
+    private static readonly Flag<TimeSpan> s_saveInterval = Flag.Duration("save-interval", "10s",
+        "How often the changes received from the cluster are written to the backup");
+    private static readonly Flag<TimeSpan> s_baseInterval = Flag.Text("base-interval", "1d",
+        "How often a new full snapshot is taken").Select(text => ParseDays("base-interval", text));
+    private static readonly Flag<string> s_metricsAddr = Flag.Text("metrics-addr", "",
+        "Address and port at which to serve /metrics, such as 127.0.0.1:9379, or :9379 for all interfaces");
+
     private static readonly TimeSpan s_shortestInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_sameSignal = TimeSpan.FromSeconds(1);
 
     public static void Flags(FlagSet flags)
     {
-        flags.Add("to", FlagSet.Kind.Text, "", "Folder or s3://bucket/prefix for the backup (required)")
-            .Add("keep", FlagSet.Kind.Text, "",
-                "How long to keep old snapshots and changes in the backup, such as 7d or 36h; by default, nothing is deleted")
-            .Add("save-interval", FlagSet.Kind.Duration, "10s",
-                "How often the changes received from the cluster are written to the backup")
-            .Add("base-interval", FlagSet.Kind.Text, "1d", "How often a new full snapshot is taken")
-            .Add("metrics-addr", FlagSet.Kind.Text, "",
-                "Address and port at which to serve /metrics, such as 127.0.0.1:9379, or :9379 for all interfaces");
+        flags.Add(s_to, s_keep, s_saveInterval, s_baseInterval, s_metricsAddr);
         StoreFlags.AddForWriting(flags);
         flags.Add(ConnectionFlags.Define(commandTimeout: "10s"));
     }
@@ -50,20 +54,20 @@ internal static class BackupRunCommand
 
         EtcdClientOptions cluster = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
         EtcdClientOptions[] members = [.. cluster.Endpoints.Select(endpoint => cluster with { Endpoints = [endpoint] })];
-        TimeSpan interval = flags.Duration("save-interval");
+        TimeSpan interval = flags.Get(s_saveInterval);
         var options = new RunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
-            ParseDays("base-interval", flags.Text("base-interval")),
-            flags.Text("keep") is { Length: > 0 } keep ? ParseDays("keep", keep) : null);
+            flags.Get(s_baseInterval),
+            flags.Get(s_keep) is { Length: > 0 } keep ? ParseDays(s_keep.Name, keep) : null);
         using var ended = new CancellationTokenSource();
         long endedAt = 0;
         using var signals = new StopSignals(End);
-        using IBackupStore store = StoreFlags.OpenForWriting(flags, flags.Text("to"));
+        using IBackupStore store = StoreFlags.OpenForWriting(flags, flags.Get(s_to));
         using IDisposable claim = BackupCatalog.Claim(store);
         using var report = new ConsoleRunReport();
         report.Prepare();
         ProcessMetrics.Register(report.Metrics);
         ProcessGuard.Start(UtlContext.Log);
-        await using IAsyncDisposable? server = flags.Text("metrics-addr") is { Length: > 0 } address
+        await using IAsyncDisposable? server = flags.Get(s_metricsAddr) is { Length: > 0 } address
             ? await MetricsServer.StartAsync(address, report.Metrics).ConfigureAwait(false) : null;
         await new BackupRunner(store, options, report).RunAsync(ended.Token).ConfigureAwait(false);
         report.Info("ended", ("saved-revision", (long)report.Revision.Value));

@@ -8,9 +8,12 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>backup verify: reads every byte of a backup, and compares it with the hashes of its cluster.</summary>
 internal static class BackupVerifyCommand
 {
-    public static void Flags(FlagSet flags) => StoreFlags.Add(flags.Add("max-age", FlagSet.Kind.Text, "",
+    private static readonly Flag<TimeSpan?> s_maxAge = Flag.Text("max-age", "",
         "Fail if the newest data in the backup is older than this, such as 10m. With this flag, verification also fails if the "
-        + "cluster was wiped or replaced and you have not confirmed that with \"backup accept\""));
+        + "cluster was wiped or replaced and you have not confirmed that with \"backup accept\"")
+        .IfSet(text => BackupRunCommand.ParseDays("max-age", text));
+
+    public static void Flags(FlagSet flags) => StoreFlags.Add(flags.Add(s_maxAge));
 
     public static int Run(UtlContext context)
     {
@@ -19,8 +22,7 @@ internal static class BackupVerifyCommand
             throw CommandException.BadArguments("backup verify requires exactly one argument, the location of the backup");
         }
 
-        TimeSpan? maxAge = context.Flags.IsSet("max-age")
-            ? BackupRunCommand.ParseDays("max-age", context.Flags.Text("max-age")) : null;
+        TimeSpan? maxAge = context.Flags.Get(s_maxAge);
         using IBackupStore store = StoreFlags.Open(context.Flags, context.Arguments[0]);
         using var progress = new ConsoleProgress();
         IReadOnlyList<string> faults = BackupCheck.Run(BackupCatalog.Load(store), maxAge, TimeProvider.System,

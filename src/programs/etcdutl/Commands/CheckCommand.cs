@@ -9,13 +9,15 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>check: whether a version of etcd, or Quorate, starts on a directory and sees the same members (spec 05 §6).</summary>
 internal static class CheckCommand
 {
+    private static readonly Flag<string> s_walDir = Flag.Text("wal-dir", "",
+        "Directory of the write-ahead log, if it is not in the data directory");
+    private static readonly Flag<string> s_targetVersion = Flag.Text("target-version", "",
+        "etcd version with which the data directory must be compatible, such as 3.6; by default, the next minor version "
+        + "after the cluster's current version").Suggest("3.5", "3.6", "3.7");
+
     private static readonly Version s_newest = new(3, 7);
 
-    public static void Flags(FlagSet flags) => flags
-        .Add("wal-dir", FlagSet.Kind.Text, "", "Directory of the write-ahead log, if it is not in the data directory")
-        .Add("target-version", FlagSet.Kind.Text, "",
-            "etcd version with which the data directory must be compatible, such as 3.6; by default, the next minor version "
-            + "after the cluster's current version");
+    public static void Flags(FlagSet flags) => flags.Add(s_walDir, s_targetVersion);
 
     public static int Run(UtlContext context)
     {
@@ -24,9 +26,9 @@ internal static class CheckCommand
             throw CommandException.BadArguments("check requires exactly one argument, the data directory of a member");
         }
 
-        DirectoryReport report = DirectoryReader.Read(context.Arguments[0], context.Flags.Text("wal-dir"), context.Timeout);
+        DirectoryReport report = DirectoryReader.Read(context.Arguments[0], context.Flags.Get(s_walDir), context.Timeout);
         Version current = report.Cluster.Version ?? report.StorageVersion ?? new Version(3, 5);
-        string asked = context.Flags.Text("target-version");
+        string asked = context.Flags.Get(s_targetVersion);
         Version next = current < s_newest ? new Version(3, current.Minor + 1) : s_newest;
         Version? target = asked.Length > 0 ? EtcdVersion.ParseMinor(asked) : next;
         if (target is null || target < new Version(3, 4) || target > s_newest)

@@ -7,15 +7,19 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>The commands "defrag" and "migrate" (spec 07 §12.4, §12.5).</summary>
 internal static class DataDirectoryCommands
 {
+    private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",
+        "Data directory to defragment; its member must be stopped (required)").Required();
+    private static readonly Flag<string> s_targetVersion = Flag.Text("target-version", "",
+        "etcd version to migrate to: 3.5, 3.6 or 3.7 (required)").Suggest("3.5", "3.6", "3.7").Required();
+    private static readonly Flag<bool> s_force = Flag.Boolean("force",
+        "Set the storage version even if etcdutl does not know the target etcd version, or if that version might be unable "
+        + "to read the write-ahead log (not recommended)");
+
     public static void DefragmentFlags(FlagSet flags) =>
-        flags.Add("data-dir", FlagSet.Kind.Text, "", "Data directory to defragment; its member must be stopped (required)");
+        flags.Add(s_dataDir);
 
     public static void MigrateFlags(FlagSet flags) => flags
-        .Add("data-dir", FlagSet.Kind.Text, "", "Data directory to migrate; its member must be stopped (required)")
-        .Add("target-version", FlagSet.Kind.Text, "", "etcd version to migrate to: 3.5, 3.6 or 3.7 (required)")
-        .Add("force", FlagSet.Kind.Boolean, "false",
-            "Set the storage version even if etcdutl does not know the target etcd version, or if that version might be unable "
-            + "to read the write-ahead log (not recommended)");
+        .Add(s_dataDir.WithHelp("Data directory to migrate; its member must be stopped (required)"), s_targetVersion, s_force);
 
     public static int Defragment(UtlContext context)
     {
@@ -25,12 +29,12 @@ internal static class DataDirectoryCommands
 
     public static int Migrate(UtlContext context)
     {
-        DirectoryOf(context).Migrate(ParseVersion(context.Flags.Text("target-version")), context.Flags.Boolean("force"));
+        DirectoryOf(context).Migrate(ParseVersion(context.Flags.Get(s_targetVersion)), context.Flags.Get(s_force));
         return ExitCodes.Success;
     }
 
     private static DataDirectory DirectoryOf(UtlContext context) =>
-        new(context.Flags.Text("data-dir"), context.Timeout, UtlContext.Log);
+        new(context.Flags.Get(s_dataDir), context.Timeout, UtlContext.Log);
 
     private static Version ParseVersion(string text)
     {

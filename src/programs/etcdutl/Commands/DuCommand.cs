@@ -18,7 +18,7 @@ internal static class DuCommand
         SpaceRequest request = DuFlags.ToRequest(context.Flags, context.Arguments.ElementAtOrDefault(1) ?? "");
         string path = context.Arguments[0];
         var file = new DatabaseFile(Directory.Exists(path) ? Path.Join(path, "member", "snap", "db") : path, context.Timeout);
-        Console.Out.Write(new DuOutput(file.Measure(request), context.Flags.Text("write-out")).ToString());
+        Console.Out.Write(new DuOutput(file.Measure(request), context.Flags.Get(CommonFlags.Format)).ToString());
         return ExitCodes.Success;
     }
 }

@@ -7,8 +7,11 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>hashkv: the hash of a file's history. The file stays as it is (spec 07 §12.2).</summary>
 internal static class HashKvCommand
 {
+    private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
+        "Last revision to include in the hash; 0 means the latest one");
+
     public static void Flags(FlagSet flags) =>
-        flags.Add("rev", FlagSet.Kind.Integer, "0", "Last revision to include in the hash; 0 means the latest one");
+        flags.Add(s_rev);
 
     public static int Run(UtlContext context)
     {
@@ -20,7 +23,7 @@ internal static class HashKvCommand
         context.CheckFormat();
         try
         {
-            KeyHash hash = new DatabaseFile(context.Arguments[0], context.Timeout).HashKv(context.Flags.Integer("rev"));
+            KeyHash hash = new DatabaseFile(context.Arguments[0], context.Timeout).HashKv(context.Flags.Get(s_rev));
             context.Print(
             [
                 ("hash", "Hash", "hash", hash.Hash, $"{hash.Hash}"),

@@ -17,24 +17,24 @@ namespace Quorate.Etcdutl.Commands;
 /// </summary>
 internal static class RecoverCommand
 {
+    private static readonly Flag<IReadOnlyList<string>> s_walDir = Flag.List("wal-dir", "",
+        "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
+        + "directories");
+    private static readonly Flag<bool> s_apply = Flag.Boolean("apply",
+        "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps");
+    private static readonly Flag<string> s_newPeerUrls = Flag.Text("new-peer-urls", "",
+        "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, the recovery creates a new "
+        + "cluster even if a majority of the members still have their data and could simply be restarted");
+    private static readonly Flag<bool> s_skipPeerCheck = Flag.Boolean("skip-peer-check",
+        "Skip the safety check that no member of the old cluster is still listening at its peer URL");
+    private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",
+        "New data directory that --apply creates. By default DIR-recovered, where DIR is whichever of the given data "
+        + "directories has the newest data");
+
     private static readonly string[] s_bump = ["--bump-revision=1000000000", "--mark-compacted"];
-    private static readonly string[] s_tlsFlags = ["cacert", "cert", "key", "profile", "cluster-secret"];
 
     public static void Flags(FlagSet flags) => flags
-        .Add(ConnectionFlags.Define().Where(flag => s_tlsFlags.Contains(flag.Name)))
-        .Add("wal-dir", FlagSet.Kind.List, "",
-            "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
-            + "directories")
-        .Add("apply", FlagSet.Kind.Boolean, "false",
-            "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps")
-        .Add("new-peer-urls", FlagSet.Kind.Text, "",
-            "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, the recovery creates a new "
-            + "cluster even if a majority of the members still have their data and could simply be restarted")
-        .Add("skip-peer-check", FlagSet.Kind.Boolean, "false",
-            "Skip the safety check that no member of the old cluster is still listening at its peer URL")
-        .Add("data-dir", FlagSet.Kind.Text, "",
-            "New data directory that --apply creates. By default DIR-recovered, where DIR is whichever of the given data "
-            + "directories has the newest data");
+        .Add(ConnectionFlags.TlsFiles).Add(s_walDir, s_apply, s_newPeerUrls, s_skipPeerCheck, s_dataDir);
 
     public static int Run(UtlContext context)
     {
@@ -43,24 +43,24 @@ internal static class RecoverCommand
             throw CommandException.BadArguments("recover requires the data directories of the members that are left");
         }
 
-        IReadOnlyList<string> logs = context.Flags.List("wal-dir");
+        IReadOnlyList<string> logs = context.Flags.Get(s_walDir);
         if (logs.Count > 0 && logs.Count != context.Arguments.Count)
         {
             throw CommandException.BadArguments("--wal-dir must name one directory for each data directory");
         }
 
         var survivors = new Survivors(ReadAll(context, logs));
-        var addresses = new NewAddresses(context.Flags.Text("new-peer-urls"), survivors);
-        string output = context.Flags.Text("data-dir") is { Length: > 0 } given ? given
+        var addresses = new NewAddresses(context.Flags.Get(s_newPeerUrls), survivors);
+        string output = context.Flags.Get(s_dataDir) is { Length: > 0 } given ? given
             : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
         bool restarts = survivors.HasQuorum && addresses.IsEmpty;
-        IReadOnlyList<string> answering = restarts || context.Flags.Boolean("skip-peer-check") ? []
+        IReadOnlyList<string> answering = restarts || context.Flags.Get(s_skipPeerCheck) ? []
             : new PeerCheck(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
         var steps = new RecoverySteps(survivors, addresses, output);
         if (restarts)
         {
-            if (context.Flags.Boolean("apply"))
+            if (context.Flags.Get(s_apply))
             {
                 throw new CommandException(ExitCodes.Error,
                     "there is a quorum, and a new cluster would lose what it keeps: start the members instead");
@@ -77,7 +77,7 @@ internal static class RecoverCommand
                 + $"--new-peer-urls={survivors.NameOf(survivors.Best.MemberId)}=URL");
         }
 
-        if (!context.Flags.Boolean("apply"))
+        if (!context.Flags.Get(s_apply))
         {
             Advise(context, survivors, answering, output);
             return ExitCodes.Success;
@@ -98,14 +98,20 @@ internal static class RecoverCommand
 
     private static TlsClient ReadTls(FlagSet flags)
     {
-        var settings = new ConnectionSettings { CaFile = PathOf("cacert"), CertFile = PathOf("cert"), KeyFile = PathOf("key") };
+        var settings = new ConnectionSettings
+        {
+            CaFile = PathOf(ConnectionFlags.CaCert),
+            CertFile = PathOf(ConnectionFlags.Cert),
+            KeyFile = PathOf(ConnectionFlags.Key),
+        };
         FileTlsOptions? issued = ConnectionFlags.TlsOf(
-            PathOf("cluster-secret") is { Length: > 0 } secret ? ClusterSecret.Open(secret) : null,
-            () => PathOf("profile") is { Length: > 0 } profile ? ConnectionFlags.WarnOfExpiry(new Profile(profile)) : null);
+            PathOf(ConnectionFlags.SecretFile) is { Length: > 0 } secret ? ClusterSecret.Open(secret) : null,
+            () => PathOf(ConnectionFlags.ProfileFile) is { Length: > 0 } profile
+                ? ConnectionFlags.WarnOfExpiry(new Profile(profile)) : null);
         return (issued ?? settings.ReadTls())?.Client ?? TlsClient.Default;
 
-        string PathOf(string flag) =>
-            flags.IsSet(flag) ? flags.Text(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag)) ?? "";
+        string PathOf(Flag<string> flag) =>
+            flags.IsSet(flag) ? flags.Get(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag.Name)) ?? "";
     }
 
     private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
@@ -166,8 +172,8 @@ internal static class RecoverCommand
     /// <summary>Prints the command that makes the new cluster.</summary>
     private static void Advise(UtlContext context, Survivors survivors, IReadOnlyList<string> answering, string output)
     {
-        IEnumerable<string> flags = ((string[])["wal-dir", "new-peer-urls", "skip-peer-check", .. s_tlsFlags])
-            .Where(context.Flags.IsSet).Select(name => $"--{name}={context.Flags.Text(name)}");
+        IEnumerable<string> flags =
+            context.Flags.ToArguments([s_walDir, s_newPeerUrls, s_skipPeerCheck, .. ConnectionFlags.TlsFiles]);
         Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
             : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
                 + "and add their directories to:");

@@ -13,11 +13,11 @@ internal static class SnapshotRestoreCommand
     /// </remarks>
     public static NewCluster ReadCluster(FlagSet flags)
     {
-        string token = flags.IsSet("initial-cluster") || flags.IsSet("initial-cluster-token")
-            ? flags.Text("initial-cluster-token")
+        string token = flags.IsSet(RestoreFlags.InitialCluster) || flags.IsSet(RestoreFlags.InitialClusterToken)
+            ? flags.Get(RestoreFlags.InitialClusterToken)
             : Guid.NewGuid().ToString();
-        return NewCluster.Parse(flags.Text("name"), flags.Text("initial-advertise-peer-urls"), flags.Text("initial-cluster"),
-            token, UtlContext.Log);
+        return NewCluster.Parse(flags.Get(RestoreFlags.Name), flags.Get(RestoreFlags.InitialAdvertisePeerUrls),
+            flags.Get(RestoreFlags.InitialCluster), token, UtlContext.Log);
     }
 
     public static int Run(UtlContext context)
@@ -28,24 +28,25 @@ internal static class SnapshotRestoreCommand
         }
 
         FlagSet flags = context.Flags;
-        long bump = flags.Integer("bump-revision");
-        if (bump > 0 != flags.Boolean("mark-compacted"))
+        long bump = flags.Get(RestoreFlags.BumpRevision);
+        if (bump > 0 != flags.Get(RestoreFlags.MarkCompacted))
         {
             throw CommandException.BadArguments("--mark-compacted required if --revision-bump > 0");
         }
 
         string path = context.Arguments[0];
         NewCluster cluster = ReadCluster(flags);
-        string dataDirectory = flags.Text("data-dir") is { Length: > 0 } given ? given : $"{flags.Text("name")}.etcd";
-        string walDirectory = flags.Text("wal-dir") is { Length: > 0 } wal ? wal : $"{dataDirectory}/member/wal";
-        using var target = RestoreTarget.Claim(dataDirectory, flags.IsSet("wal-dir") ? walDirectory : null);
+        string dataDirectory = flags.Get(RestoreFlags.DataDir) is { Length: > 0 } given ? given
+            : $"{flags.Get(RestoreFlags.Name)}.etcd";
+        string walDirectory = flags.Get(RestoreFlags.WalDir) is { Length: > 0 } wal ? wal : $"{dataDirectory}/member/wal";
+        using var target = RestoreTarget.Claim(dataDirectory, flags.IsSet(RestoreFlags.WalDir) ? walDirectory : null);
         (string, object?)[] places =
         [
             ("path", path), ("wal-dir", walDirectory), ("data-dir", dataDirectory), ("snap-dir", $"{dataDirectory}/member/snap"),
-            ("initial-memory-map-size", flags.Integer("initial-memory-map-size")),
+            ("initial-memory-map-size", flags.Get(RestoreFlags.InitialMemoryMapSize)),
         ];
         UtlContext.Log.Info("restoring snapshot", places);
-        SnapshotRestore.Run(path, target, cluster, bump, flags.Boolean("skip-hash-check"), UtlContext.Log);
+        SnapshotRestore.Run(path, target, cluster, bump, flags.Get(RestoreFlags.SkipHashCheck), UtlContext.Log);
         UtlContext.Log.Info("restored snapshot", places);
         return ExitCodes.Success;
     }

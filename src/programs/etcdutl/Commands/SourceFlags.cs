@@ -13,7 +13,8 @@ internal static class SourceFlags
     public static async Task<EtcdClientOptions> ReadAsync(FlagSet flags, Func<string, string?> environment)
     {
         // A domain in the environment must not lead to another cluster than the one on the command line.
-        string? overruled = flags.IsSet("endpoints") || flags.IsSet("profile") ? "discovery-srv" : null;
+        string? overruled = flags.IsSet(ConnectionFlags.EndpointUrls) || flags.IsSet(ConnectionFlags.ProfileFile)
+            ? ConnectionFlags.DiscoverySrv.Name : null;
         foreach (FlagSet.Flag flag in ConnectionFlags.Define().Where(flag => !flags.IsSet(flag.Name) && flag.Name != overruled))
         {
             string variable = ConnectionFlags.Variable(flag.Name);

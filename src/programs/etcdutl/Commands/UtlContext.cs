@@ -6,13 +6,16 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>What a command was given.</summary>
 internal sealed record UtlContext(FlagSet Flags, IReadOnlyList<string> Arguments)
 {
+    public static readonly Flag<TimeSpan> LockTimeout = Flag.Duration("timeout", "10s",
+        "How long to wait for a database file that a running member has locked; 0 means no limit");
+
     /// <summary>Lines for a console on the error stream; results go to standard output.</summary>
     public static EtcdLog Log { get; } = new(LogLevel.Info, ["stderr"], isConsole: true, TimeProvider.System);
 
     /// <summary>Time limit for opening a database while a running member uses it; 0 for no limit.</summary>
-    public TimeSpan Timeout => Flags.Duration("timeout");
+    public TimeSpan Timeout => Flags.Get(LockTimeout);
 
-    private string Format => Flags.Text("write-out");
+    private string Format => Flags.Get(CommonFlags.Format);
 
     /// <summary>Rejects an unknown output format. Commands that print values call it before they read anything.</summary>
     public void CheckFormat()
