@@ -169,7 +169,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         }
 
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        Credential root = issuer.Issue(new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
+        Credential root = IssueCommand.Issue(issuer, new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
         try
         {
             PrivateFile.Create(path, Profile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));

@@ -38,6 +38,14 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private string Kind => _flags.Get(s_for);
 
+    /// <summary>Issues a certificate that does not outlive its CA.</summary>
+    public static Credential Issue(CertificateAuthority issuer, Identity identity, DateTimeOffset now, TimeSpan lifetime)
+    {
+        TimeSpan left = Expiry.Of(issuer.Certificate).End - now;
+        return left > TimeSpan.Zero ? issuer.Issue(identity, now, TimeSpan.FromTicks(Math.Min(lifetime.Ticks, left.Ticks)))
+            : throw new CommandException(ExitCodes.Error, "the CA has expired: run `etcdctl cluster secret rotate` first");
+    }
+
     private static async Task<int> RunAsync(CtlContext context)
     {
         if (context.Arguments is not [{ Length: > 0 and <= MaxNameLength } name] || name.Any(char.IsControl))
@@ -124,9 +132,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private Credential Issue(CertificateAuthority issuer, Identity identity)
     {
-        TimeSpan wanted = _flags.Get(s_lifetime), left = Expiry.Of(issuer.Certificate).End - _now;
-        _issued.Add(left > TimeSpan.Zero ? issuer.Issue(identity, _now, TimeSpan.FromTicks(Math.Min(wanted.Ticks, left.Ticks)))
-            : throw new CommandException(ExitCodes.Error, "the CA has expired: run `etcdctl cluster secret rotate` first"));
+        _issued.Add(Issue(issuer, identity, _now, _flags.Get(s_lifetime)));
         return _issued[^1];
     }
 
