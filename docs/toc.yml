@@ -26,6 +26,7 @@
     - href: operations/backups.md
     - href: operations/restore.md
     - href: operations/undo.md
+    - href: operations/export.md
     - href: operations/monitoring.md
     - href: operations/observing.md
     - href: operations/console.md

@@ -8,4 +8,7 @@ namespace Quorate.CommandLine;
 public abstract record CommandEntry(string Path, string Usage, string Description, string Example, Action<FlagSet> Flags)
 {
     public string[] Words { get; } = Path.Split(' ');
+
+    /// <summary>Whether an abbreviation that also fits another command means that one, as it does in etcd.</summary>
+    internal bool YieldsAbbreviations { get; init; }
 }

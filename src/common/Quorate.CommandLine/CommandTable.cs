@@ -69,6 +69,11 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
             .Select(command => command.Words[path.Count]).Distinct()];
         string[] matching = words.Contains(typed) ? [typed]
             : [.. words.Where(word => typed.Length > 0 && word.StartsWith(typed, StringComparison.Ordinal))];
+        if (matching.Length > 1)
+        {
+            matching = [.. matching.Where(word => Exactly([.. path, word]) is not { YieldsAbbreviations: true })];
+        }
+
         return matching.Length == 1 ? matching[0] : null;
     }
 

@@ -12,6 +12,7 @@ public sealed class FlagSet
     private readonly Dictionary<string, Flag> _flags = [];
     private readonly Dictionary<char, Flag> _shorts = [];
     private readonly Dictionary<string, string> _values = [];
+    private readonly HashSet<string> _parsed = [];
 
     public enum Kind
     {
@@ -56,6 +57,9 @@ public sealed class FlagSet
     internal T Get<T>(Flag<T> flag) => flag.Read(this);
 
     internal bool IsSet(Flag flag) => IsSet(flag.Name);
+
+    /// <summary>Whether a flag was among the arguments, and not set from the environment.</summary>
+    internal bool IsOnCommandLine(Flag flag) => _parsed.Contains(flag.Name);
 
     /// <summary>Returns those of some flags that are set, as arguments for another command line.</summary>
     internal IEnumerable<string> ToArguments(params IEnumerable<Flag> flags) =>
@@ -183,6 +187,7 @@ public sealed class FlagSet
             throw new CommandException(ExitCodes.Error, $"invalid argument {GoText.Quote(value)} for \"{shown}\" flag: {error}");
         }
 
+        _parsed.Add(flag.Name);
         _values[flag.Name] = flag.Kind is Kind.List or Kind.Endpoints && _values.TryGetValue(flag.Name, out string? before)
             ? $"{before},{value}"
             : value;

@@ -1,9 +1,9 @@
 using Quorate.Backup;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
-using Quorate.Etcdutl.Undo;
 using Quorate.Storage;
 using Quorate.Tools.Du;
+using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdutl;
 
@@ -58,7 +58,8 @@ internal static class UtlProgram
             + "that the cluster reported during the backup",
             "etcdutl backup verify /backup/etcd --max-age 10m", BackupVerifyCommand.Flags, BackupVerifyCommand.Run),
         new("changes", "[prefix]", "Lists past changes to the keys under a prefix, from a running cluster or from a backup",
-            "etcdutl changes /config/ --since -10m", ChangesCommand.Flags, ChangesCommand.Run),
+            "etcdutl changes /config/ --since -10m", PrefixCommands.ChangesFlags,
+            context => PrefixCommands.Run(context, ChangesCommand.RunAsync)),
         new("check", "<data-dir>",
             "Checks whether a given etcd version can start with an existing data directory, and would read the correct list of "
             + "members from it",
@@ -91,7 +92,8 @@ internal static class UtlProgram
             "etcdutl --write-out=table snapshot status backup.db", _ => { }, SnapshotStatusCommand.Run),
         new("undo", "<prefix>",
             "Reverts the keys under a prefix to an earlier state in a running cluster, after showing the planned writes",
-            "etcdutl undo /config/ --revision 41", UndoCommand.Flags, UndoCommand.Run),
+            "etcdutl undo /config/ --revision 41", PrefixCommands.UndoFlags,
+            context => PrefixCommands.Run(context, UndoCommand.RunAsync)),
         new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { },
             _ => Print($"etcdutl version: {Version}\nAPI version: 3.7\n")),
     ], GlobalFlags);

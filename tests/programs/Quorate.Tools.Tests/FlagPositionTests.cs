@@ -34,6 +34,13 @@ public sealed class FlagPositionTests
         Assert.True(flags.Boolean("cluster"));
     }
 
+    [Theory]
+    [InlineData("u list", "user list")]
+    [InlineData("ch perf", "check perf")]
+    [InlineData("un", "undo")]
+    public void Added_commands_do_not_take_away_the_abbreviations_of_etcd(string line, string expected) =>
+        Assert.Equal(expected, CtlProgram.Table.Find(line.Split(' ')).Command?.Path);
+
     private static void AssertGlobalFlags<T>(CommandTable<T> table)
         where T : CommandEntry
     {

@@ -39,8 +39,7 @@ internal static class ConsoleCommand
         }
 
         // etcdctl refuses a flag whose variable is set.
-        string[] flags = [.. context.Flags.ToArguments(
-            ConnectionFlags.TlsFiles.Where(flag => context.Variable(ConnectionFlags.Variable(flag.Name)).Length == 0))];
+        string[] flags = [.. context.Flags.ToArguments(ConnectionFlags.TlsFiles.Where(context.Flags.IsOnCommandLine))];
         using var signals = new Signals();
         using var server = new ConsoleServer(client, (int)context.Flags.Get(s_port), context.Flags.Get(s_readOnly), flags);
         context.Printer.Line(context.Printer.IsSimple ? server.Url : $$"""{"url":"{{server.Url}}"}""");

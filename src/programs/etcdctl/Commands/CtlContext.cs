@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
@@ -109,10 +110,20 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> CreateLastingClientAsync() =>
         CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), waits: false);
 
-    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets,
-        Balancing balancing = Balancing.RoundRobin, bool waits = true)
+    /// <summary>Creates a client for a <see cref="LivePrefix"/>, which retries by itself and adapts its page size.</summary>
+    public async Task<EtcdClient> ConnectForPagesAsync()
     {
-        EtcdClientOptions options = connection.ToOptions(targets) with { Balancing = balancing };
+        EtcdClient client = CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), Balancing.Sticky, waits: false,
+            LivePrefix.MaxAnswerBytes);
+        await AuthenticateAsync(client, Max(flags.Get(ConnectionFlags.DialTimeout), CommandTimeout)).ConfigureAwait(false);
+        return client;
+    }
+
+    private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets,
+        Balancing balancing = Balancing.RoundRobin, bool waits = true, int? maxReceiveBytes = null)
+    {
+        EtcdClientOptions options = connection.ToOptions(targets);
+        options = options with { Balancing = balancing, MaxReceiveBytes = options.MaxReceiveBytes ?? maxReceiveBytes };
         Watch(targets, (FileTlsOptions?)options.Tls);
         return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = waits });
     }

@@ -3,6 +3,7 @@ using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Restore;
 using Quorate.Backup.Stores;
 using Quorate.CommandLine;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -56,7 +57,7 @@ internal static class BackupRestoreCommand
         string data = flags.Get(s_dataDir);
         BackupRestore.Result result;
         using (var target = RestoreTarget.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir) : null))
-        using (var progress = new ConsoleProgress())
+        using (var progress = new ConsoleProgress(line => UtlContext.Log.Info(line)))
         {
             result = BackupRestore.Run(catalog, plan, target, cluster, progress.Show);
         }

@@ -2,6 +2,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Verification;
 using Quorate.CommandLine;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -24,7 +25,7 @@ internal static class BackupVerifyCommand
 
         TimeSpan? maxAge = context.Flags.Get(s_maxAge);
         using IBackupStore store = StoreFlags.Open(context.Flags, context.Arguments[0]);
-        using var progress = new ConsoleProgress();
+        using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
         IReadOnlyList<string> faults = BackupCheck.Run(BackupCatalog.Load(store), maxAge, TimeProvider.System,
             line => progress.Interrupt(() => Console.Out.WriteLine(line)), progress.Show);
         return faults.Count == 0 ? ExitCodes.Success : throw new CommandException(ExitCodes.Error,

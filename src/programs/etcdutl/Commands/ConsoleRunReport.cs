@@ -1,12 +1,13 @@
 using Quorate.Backup.Capture;
 using Quorate.Server.Logging;
+using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
 /// <summary>Writes the log and the progress of a running backup to standard error.</summary>
 internal sealed class ConsoleRunReport : RunReport, IDisposable
 {
-    private readonly ConsoleProgress _progress = new();
+    private readonly ConsoleProgress _progress = new(line => UtlContext.Log.Info(line));
 
     public override void ShowRevision(long received, long saved) =>
         _progress.Status = $"revision {received}, saved up to {saved}";

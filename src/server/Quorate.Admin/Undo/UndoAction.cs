@@ -18,4 +18,7 @@ internal enum UndoAction
 
     /// <summary>The user may not write the key, or another key of its lease.</summary>
     SkipDenied,
+
+    /// <summary>Skipped by an import: the key has a lease in the file or in the cluster.</summary>
+    SkipLeased,
 }

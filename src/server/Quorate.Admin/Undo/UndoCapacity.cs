@@ -68,7 +68,7 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
         if (status.DbSizeQuota > 0 && needed >= status.DbSizeQuota)
         {
             yield return $"The database may grow to {needed} bytes, and its quota is {status.DbSizeQuota}. "
-                + "Restart the members with a higher --quota-backend-bytes, or undo a narrower prefix.";
+                + "Restart the members with a higher --quota-backend-bytes, or choose a narrower prefix.";
         }
 
         if (status.Errors.Any(error => error.Contains("alarm:NOSPACE", StringComparison.Ordinal)))

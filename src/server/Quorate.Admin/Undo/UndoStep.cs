@@ -9,6 +9,9 @@ namespace Quorate.Admin.Undo;
 /// <param name="HasLeaseEnded">Whether the lease of <paramref name="Then"/> cannot be used any more.</param>
 internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then, bool HasLeaseEnded = false)
 {
+    /// <summary>Stands for the lease of an imported key, whose ID means nothing in this cluster.</summary>
+    public const long ForeignLease = long.MinValue;
+
     public ByteString Key => (Now ?? Then)!.Key;
 
     public bool Writes => Action is UndoAction.Create or UndoAction.Update or UndoAction.Delete;

@@ -50,6 +50,27 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
         await WriteBatchAsync([.. batch], cancellation).ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// Returns the largest step if it exceeds the cluster's limit for a request. No call tells that limit, so the step is sent
+    /// with a condition that never holds.
+    /// </summary>
+    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
+    {
+        UndoStep largest = steps.MaxBy(SizeOf)!;
+        TxnRequest request = ToRequest([largest]);
+        (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
+        try
+        {
+            await live.CommitAsync(request, cancellation).ConfigureAwait(false);
+            return null;
+        }
+        catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded)
+        {
+            // A prefix may have room only after the plan's deletions.
+            return IsTooLarge(error) ? largest : null;
+        }
+    }
+
     private static long SizeOf(UndoStep step) => (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
 
     private static bool IsTooLarge(EtcdException error) =>

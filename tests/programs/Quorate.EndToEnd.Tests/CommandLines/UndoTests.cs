@@ -4,7 +4,7 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
-/// <summary>Runs "etcdutl changes" and "etcdutl undo" against Quorate and Go etcd.</summary>
+/// <summary>Runs "changes", "undo", "export" and "import" against Quorate and Go etcd.</summary>
 public sealed class UndoTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -15,7 +15,7 @@ public sealed class UndoTests : IDisposable
     [InlineData("", "the members have no revision timestamps before")]
     [InlineData("3.4", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
     [InlineData("3.5", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_user_with_access_to_only_one_key_prefix_can_revert_a_deletion_there_with_etcdutl_undo(
+    public async Task A_user_with_access_to_only_one_key_prefix_can_revert_a_deletion_there_with_undo_or_import(
         string version, string aboutTimes)
     {
         using var authority = new TestAuthority(_folder);
@@ -54,6 +54,12 @@ public sealed class UndoTests : IDisposable
         Command piped = await Command.RunAsync(Programs.Etcdutl, ["undo", "--revision=4", .. place], input: "yes\n");
         Assert.Equal((1, ""), (piped.ExitCode, await ctl.RunAsync("get", "/p/", "--prefix")));
         await Command.OutputAsync(Programs.Etcdutl, ["undo", "--revision=4", "--yes", .. place]);
+        Assert.Equal("/p/a\n1\n/p/b\n2\n/p/c\n3\n", await ctl.RunAsync("get", "/p/", "--prefix"));
+
+        string file = Path.Combine(_folder, "p.json");
+        await ctl.RunAsync("export", "/p/", $"--out={file}");
+        await ctl.RunAsync("undo", "/p/", "--revision=5", "--yes");
+        Assert.Contains("Wrote 3 of 3 keys", await ctl.RunAsync("import", file, "--yes"), StringComparison.Ordinal);
         Assert.Equal("/p/a\n1\n/p/b\n2\n/p/c\n3\n", await ctl.RunAsync("get", "/p/", "--prefix"));
     }
 }

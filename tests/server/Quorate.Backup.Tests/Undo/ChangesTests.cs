@@ -1,7 +1,7 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using Quorate.Client;
-using Quorate.Etcdutl.Undo;
+using Quorate.Tools.Undo;
 
 namespace Quorate.Backup.Tests.Undo;
 

@@ -3,8 +3,8 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdutl;
 using Quorate.Etcdutl.Commands;
-using Quorate.Etcdutl.Undo;
 using Quorate.Testing;
+using Quorate.Tools.Undo;
 
 namespace Quorate.Backup.Tests.Undo;
 
@@ -43,8 +43,8 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         var terminal = new Terminal(output, error, keyboard);
         try
         {
-            int code = await (words[0] == "undo" ? new UndoCommand(context, terminal).RunAsync(CancellationToken.None)
-                : new ChangesCommand(context, terminal).RunAsync(CancellationToken.None));
+            int code = await PrefixCommands.RunAsync(context, terminal,
+                words[0] == "undo" ? UndoCommand.RunAsync : ChangesCommand.RunAsync);
             return (code, output.ToString(), error.ToString());
         }
         catch (Exception failure) when (failure is CommandException or EtcdException or Backup.BackupException)

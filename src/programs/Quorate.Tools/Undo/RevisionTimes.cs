@@ -4,7 +4,7 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
 /// <summary>
 /// When the revisions of a running cluster were made. A member of Quorate notes its revision every five seconds if it has
@@ -69,7 +69,7 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
     private CommandException Unknown(DateTimeOffset time) => new(ExitCodes.Error, (_marks.Count == 0
         ? "no member reports revision timestamps (Go etcd has none, nor has a member with --console=false)"
         : $"the members have no revision timestamps before {Moments.Text(1000 * (_marks[0].Seconds + 1))}, "
-            + $"and {Moments.Text(time)} is earlier") + ": give a revision instead, or a backup with --from");
+            + $"and {Moments.Text(time)} is earlier") + ": give a revision instead, or a backup with etcdutl's --from");
 
     private static async Task<List<(long Seconds, long Revision)>> AskAsync(EtcdClient client, string endpoint,
         CancellationToken cancellation)

@@ -1,11 +1,10 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
-using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>Reads past changes of a prefix from a running cluster, with a watch that ends at a given revision.</summary>
 internal static class LiveChanges

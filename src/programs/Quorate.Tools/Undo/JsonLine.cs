@@ -3,7 +3,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
 /// <summary>Output for scripts that has one JSON object on each line, so that it can be read while it grows.</summary>
 internal static class JsonLine

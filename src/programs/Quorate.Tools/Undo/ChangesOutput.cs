@@ -2,7 +2,7 @@ using System.Text.Json;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
 /// <summary>Prints changes in the order of their revisions, one on each line.</summary>
 /// <param name="showsAll">Whether text has a line for each change of a large revision too. JSON always has.</param>

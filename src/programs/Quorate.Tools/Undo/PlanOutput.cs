@@ -3,11 +3,11 @@ using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
-/// <summary>Prints the plan of an undo and its result, as text or as JSON.</summary>
+/// <summary>Prints the plan of an undo or an import, and its result, as text or as JSON.</summary>
 /// <param name="newLeaseTtl">The time of the lease for keys whose own one has ended; null if they get none.</param>
-internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLeaseTtl)
+internal sealed class PlanOutput(PlanKind kind, Terminal terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
     private readonly long[] _planned = new long[Enum.GetValues<UndoAction>().Length];
     private long _keptLeases;
@@ -22,7 +22,7 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
 
     private long Writes => Planned(UndoAction.Create) + Planned(UndoAction.Update) + Planned(UndoAction.Delete);
 
-    private long Skips => Planned(UndoAction.SkipChanged) + Planned(UndoAction.SkipLeaseEnded);
+    private long Skips => _planned.Sum() - Writes;
 
     /// <summary>Prints sentences for a person. Beside JSON they go to standard error.</summary>
     public void Say(string text)
@@ -39,7 +39,7 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
         terminal.Output.Flush();
     }
 
-    /// <inheritdoc cref="Backup.Archive.ShowProgress"/>
+    /// <inheritdoc cref="ConsoleProgress.Show"/>
     public void ShowProgress(string step, long done = 0, long total = 0)
     {
         terminal.Progress?.Show(step, done, total);
@@ -76,17 +76,15 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
         }
     }
 
-    /// <param name="revision">The revision to go back to.</param>
-    /// <param name="until">The last revision whose changes the plan undoes.</param>
-    public void EndPlan(long revision, long until)
+    /// <param name="revisions">The JSON fields that identify the plan.</param>
+    public void EndPlan(params (string Name, long Value)[] revisions)
     {
         if (isJson)
         {
             JsonLine.Write(terminal.Output, json =>
             {
                 json.WriteString("type", "plan");
-                json.WriteNumber("revision", revision);
-                json.WriteNumber("untilRevision", until);
+                Array.ForEach(revisions, each => json.WriteNumber(each.Name, each.Value));
                 json.WriteNumber("create", Planned(UndoAction.Create));
                 json.WriteNumber("update", Planned(UndoAction.Update));
                 json.WriteNumber("delete", Planned(UndoAction.Delete));
@@ -94,17 +92,18 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
             });
         }
 
-        Say(Writes + Skips == 0 ? "There is nothing to undo."
+        Say(Writes + Skips == 0 ? $"There is nothing to {kind.Command}."
             : $"Keys: {Planned(UndoAction.Create)} to create, {Planned(UndoAction.Update)} to update, "
                 + $"{Planned(UndoAction.Delete)} to delete, {Skips} to skip.");
         (long Count, string Text)[] leases =
         [
             (_keptLeases, "written with the lease of that revision, and deleted when it ends"),
             (Planned(UndoAction.SkipLeaseEnded), "skipped, because the lease has ended; see --ended-leases"),
+            (Planned(UndoAction.SkipLeased), "skipped, because of a lease in the file or in the cluster; see --leased-keys"),
             (_replacedLeases, newLeaseTtl is { } ttl
-                ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one has ended"
-                : "made permanent, because the lease has ended"),
-            (_lostLeases, "made permanent, as at that revision"),
+                ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
+                : $"made permanent, because the lease {kind.WhyNoLease}"),
+            (_lostLeases, $"made permanent, as {kind.Source}"),
             (_deletedWithLease, "deleted in spite of a lease, which may be that of a lock or a registration"),
         ];
         foreach ((long count, string text) in leases.Where(line => line.Count > 0))
@@ -151,6 +150,11 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
         }
 
         Say($"Wrote {Written} of {Keys(Writes)}.");
+        if (!isFinished)
+        {
+            Say("A transaction that got no response may have been written too. The first command above continues safely.");
+        }
+
         if (writer.NewLease != 0)
         {
             Say($"The new lease is {GoText.LeaseId(writer.NewLease)}. Its keys are deleted unless somebody renews it.");
@@ -169,6 +173,7 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
             UndoAction.SkipChanged => ("skip", "changed"),
             UndoAction.SkipLeaseEnded => ("skip", "leaseEnded"),
             UndoAction.SkipDenied => ("skip", "denied"),
+            UndoAction.SkipLeased => ("skip", "leased"),
             _ => ("skip", "tooLarge"),
         };
         json.WriteString("type", type);
@@ -188,13 +193,18 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
         json.WriteStartObject(name);
         json.WriteBase64String("value", pair.Value.Span);
         json.WriteNumber("revision", pair.ModRevision);
-        json.WriteString("lease", pair.Lease == 0 ? null : GoText.LeaseId(pair.Lease));
+        json.WriteString("lease", pair.Lease is 0 or UndoStep.ForeignLease ? null : GoText.LeaseId(pair.Lease));
         json.WriteEndObject();
     }
 
-    private static string LeaseName(long lease) => lease == 0 ? "no lease" : $"lease {GoText.LeaseId(lease)}";
+    private static string LeaseName(long lease) => lease switch
+    {
+        0 => "no lease",
+        UndoStep.ForeignLease => "its lease",
+        _ => $"lease {GoText.LeaseId(lease)}",
+    };
 
-    private long Planned(UndoAction action) => _planned[(int)action];
+    public long Planned(UndoAction action) => _planned[(int)action];
 
     private string Line(UndoStep step)
     {
@@ -206,6 +216,7 @@ internal sealed class UndoOutput(Terminal terminal, bool isJson, TimeSpan? newLe
             UndoAction.Delete => $"delete  {key}  {ValueText.Of(step.Now!.Value)}{Leases(step)}",
             UndoAction.SkipChanged => $"skip    {key}  it was changed later",
             UndoAction.SkipLeaseEnded => $"skip    {key}  its {LeaseName(step.Then!.Lease)} has ended",
+            UndoAction.SkipLeased => $"skip    {key}  it has a lease in the {(step.HasLeaseEnded ? "file" : "cluster")}",
             UndoAction.SkipDenied =>
                 $"skip    {key}  this user may not write it, or another key of its {LeaseName(step.Then!.Lease)}",
             _ => $"skip    {key}  it is too large for a transaction of this cluster (--max-request-bytes)",

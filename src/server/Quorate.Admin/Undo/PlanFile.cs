@@ -1,8 +1,7 @@
 using Google.Protobuf;
-using Quorate.Admin.Undo;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Backup.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>
 /// The steps that were shown, in a temporary file. So exactly these are written, however many there are, and a compaction after
@@ -10,7 +9,7 @@ namespace Quorate.Backup.Undo;
 /// </summary>
 internal sealed class PlanFile : IDisposable
 {
-    private readonly FileStream _file = Create();
+    private readonly PairFile _file = new();
     private readonly List<(long Created, long Offset)> _puts = [];
     private readonly List<(long Created, long Offset)> _deletions = [];
 
@@ -22,10 +21,9 @@ internal sealed class PlanFile : IDisposable
     {
         HasKubernetesObjects |= KubernetesObjects.Contain(step);
         (step.Then is null ? _deletions : _puts).Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
-        _file.Write([(byte)step.Action, (byte)(step.HasLeaseEnded ? 1 : 0)]);
-        new KeyValue { Key = step.Now?.Key ?? ByteString.Empty, ModRevision = step.Now?.ModRevision ?? 0 }
-            .WriteDelimitedTo(_file);
-        (step.Then ?? new KeyValue()).WriteDelimitedTo(_file);
+        var now = new KeyValue { Key = step.Now?.Key ?? ByteString.Empty, ModRevision = step.Now?.ModRevision ?? 0 };
+        _file.Write(now, (int)step.Action);
+        _file.Write(step.Then ?? new KeyValue(), step.HasLeaseEnded ? 1 : 0);
     }
 
     /// <summary>
@@ -40,30 +38,13 @@ internal sealed class PlanFile : IDisposable
         foreach ((_, long offset) in HasKubernetesObjects ? _puts.Concat(_deletions) : _deletions.Concat(_puts))
         {
             _file.Position = offset;
-            var action = (UndoAction)_file.ReadByte();
-            bool hasLeaseEnded = _file.ReadByte() == 1;
-            yield return new UndoStep(action, ReadPair(), ReadPair(), hasLeaseEnded);
+            (KeyValue now, int action) = _file.Read();
+            (KeyValue then, int hasLeaseEnded) = _file.Read();
+            yield return new UndoStep((UndoAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1);
         }
     }
 
     public void Dispose() => _file.Dispose();
 
-    private KeyValue? ReadPair() => KeyValue.Parser.ParseDelimitedFrom(_file) is { Key.IsEmpty: false } pair ? pair : null;
-
-    /// <summary>Values may be secrets: no other user can read the file, and it is gone even if the process is killed.</summary>
-    private static FileStream Create()
-    {
-        string path = Path.Combine(Path.GetTempPath(), $"etcdutl-undo-{Guid.NewGuid():N}");
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };
-        if (OperatingSystem.IsWindows())
-        {
-            options.Options = FileOptions.DeleteOnClose;
-            return new FileStream(path, options);
-        }
-
-        options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        var file = new FileStream(path, options);
-        File.Delete(path);
-        return file;
-    }
+    private static KeyValue? IfExists(KeyValue pair) => pair.Key.IsEmpty ? null : pair;
 }

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Quorate.CommandLine;
 
-namespace Quorate.Etcdutl.Commands;
+namespace Quorate.Tools;
 
 /// <summary>
 /// Shows on standard error how far long work is: on a terminal in the last line, and otherwise in a log line from time to time.
@@ -13,12 +13,15 @@ internal sealed class ConsoleProgress : IDisposable
 
     private readonly Lock _lock = new();
     private readonly bool _isTerminal = !Console.IsErrorRedirected;
+    private readonly Action<string> _log;
     private readonly Timer _timer;
     private (string Step, long Done, long Total) _work = ("", 0, 0);
     private bool _isDrawn;
 
-    public ConsoleProgress()
+    /// <param name="log">Writes a log line.</param>
+    public ConsoleProgress(Action<string> log)
     {
+        _log = log;
         TimeSpan interval = TimeSpan.FromSeconds(_isTerminal ? 0.5 : 10);
         _timer = new Timer(_ => Draw(), null, interval, interval);
     }
@@ -26,7 +29,7 @@ internal sealed class ConsoleProgress : IDisposable
     /// <summary>What a terminal shows before the progress, and also while there is no work.</summary>
     public string Status { get; set; } = "";
 
-    /// <summary>See <see cref="Backup.Archive.ShowProgress"/>.</summary>
+    /// <summary>Sets the current step, and its bytes. An empty step means no work; a total of 0, no known size.</summary>
     public void Show(string step, long done, long total)
     {
         lock (_lock)
@@ -67,7 +70,7 @@ internal sealed class ConsoleProgress : IDisposable
             }
             else if (work.Length > 0)
             {
-                UtlContext.Log.Info(work);
+                _log(work);
             }
         }
     }

@@ -1,6 +1,4 @@
-using Quorate.Etcdutl.Commands;
-
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
 /// <summary>The standard streams of a command.</summary>
 /// <param name="Keyboard">Standard input if a person types it; otherwise null.</param>

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Etcdutl.Undo;
+namespace Quorate.Tools.Undo;
 
 /// <summary>Values in one line of a terminal: quoted, with escapes, and shortened.</summary>
 internal static class ValueText

@@ -1,0 +1,43 @@
+using Google.Protobuf;
+using Quorate.CommandLine;
+
+namespace Quorate.Tools.Undo;
+
+/// <summary>The commands that an undo or an import suggests. They repeat its flags, but no password or token.</summary>
+internal sealed class PlanCommandLines(PrefixContext context)
+{
+    private static readonly FlagSet.Flag[] s_neverRepeated =
+    [
+        PlanRunner.Yes, PlanRunner.DryRun, ConnectionFlags.Password, ConnectionFlags.AuthJwtToken, CommonFlags.Format,
+        CommonFlags.Help,
+    ];
+
+    /// <summary>The command that writes the plan that was shown, and nothing else.</summary>
+    /// <param name="replaced">The flags in whose place <paramref name="added"/> pins the plan.</param>
+    public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
+        [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
+
+    /// <summary>The command that undoes the changes after a revision, up to another one if that is not 0.</summary>
+    public string Reverse(ByteString prefix, long revision, long until) => Format("undo",
+    [
+        .. Given(ConnectionFlags.Define()), .. (string[])(prefix.IsEmpty ? ["--all-keys"] : []), $"--revision={revision}",
+        .. (string[])(until == 0 ? [] : [$"--until-revision={until}"]),
+    ], prefix.IsEmpty ? [] : [GoText.FromBytes(prefix.Span)]);
+
+    /// <summary>Values from the environment are left out, because etcdctl refuses a flag whose variable is set.</summary>
+    private IEnumerable<string> Given(IEnumerable<FlagSet.Flag> candidates)
+    {
+        FlagSet flags = context.Flags;
+        foreach (FlagSet.Flag flag in candidates.Where(flags.IsOnCommandLine)
+            .ExceptBy(s_neverRepeated.Select(flag => flag.Name), flag => flag.Name))
+        {
+            string value = flags.Text(flag.Name);
+            value = flag == ConnectionFlags.User && !flags.IsOnCommandLine(ConnectionFlags.Password) ? value.Split(':')[0]
+                : value;
+            yield return flag.Kind == FlagSet.Kind.Boolean && value == "true" ? $"--{flag.Name}" : $"--{flag.Name}={value}";
+        }
+    }
+
+    private string Format(string command, string[] flags, IReadOnlyList<string> arguments) => "  " + ShellCommand.Format(
+        [context.Program, command, .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []), .. arguments]);
+}

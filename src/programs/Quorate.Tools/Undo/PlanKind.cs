@@ -1,0 +1,18 @@
+using Quorate.Admin.Undo;
+
+namespace Quorate.Tools.Undo;
+
+/// <summary>How the plans of an undo and an import differ.</summary>
+/// <param name="Command">The name of the command.</param>
+/// <param name="Source">Where the new values are, as in "made permanent, as in the file".</param>
+/// <param name="WhyNoLease">Why a key cannot keep its lease.</param>
+/// <param name="SpaceAdvice">What to know when the plan does not fit.</param>
+/// <param name="NeedsAllToFit">Whether a key that is too large stops the plan. An undo rather saves what it can.</param>
+internal sealed record PlanKind(string Command, string Source, string WhyNoLease, string SpaceAdvice, bool NeedsAllToFit)
+{
+    public static readonly PlanKind Undo =
+        new("undo", "at that revision", "has ended", UndoCapacity.CompactionWarning, NeedsAllToFit: false);
+
+    public static readonly PlanKind Import =
+        new("import", "in the file", "cannot be imported", "`etcdctl du` shows what uses the space", NeedsAllToFit: true);
+}

@@ -1,0 +1,128 @@
+using Quorate.Admin.Undo;
+using Quorate.CommandLine;
+
+namespace Quorate.Tools.Undo;
+
+/// <summary>Shows the plan of an undo or an import, checks that it fits, asks for confirmation, and writes it.</summary>
+internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePolicy leases) : IDisposable
+{
+    public static readonly Flag<bool> DryRun = Flag.Boolean("dry-run",
+        "Change nothing; print the planned writes, and a command that applies them to the keys that have not changed since");
+    public static readonly Flag<bool> Yes = Flag.Boolean("yes",
+        "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y');
+
+    private readonly PlanCommandLines _commands = new(context);
+    private readonly PlanFile _plan = context.Flags.Get(Yes) && context.Flags.Get(DryRun)
+        ? throw CommandException.BadArguments("give --yes or --dry-run, not both") : new();
+
+    public PlanOutput Output { get; } = new(kind, context.Terminal, context.IsJson, leases.NewTtl);
+
+    public bool IsUnattended => context.Flags.Get(Yes);
+
+    private bool IsDryRun => context.Flags.Get(DryRun);
+
+    /// <summary>Shows the steps, and keeps those that write.</summary>
+    public async Task PlanAsync(IAsyncEnumerable<UndoStep> steps)
+    {
+        await foreach (UndoStep step in steps.ConfigureAwait(false))
+        {
+            Output.ShowPlanned(step);
+            if (step.Writes)
+            {
+                _plan.Add(step);
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        _plan.Dispose();
+        Output.Flush();
+    }
+
+    /// <param name="repeat">The command that writes the same steps.</param>
+    /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
+    public async Task<int> ApplyAsync(LivePrefix live, string repeat, CancellationToken cancellation)
+    {
+        if (_plan.Count == 0)
+        {
+            return ExitCodes.Success;
+        }
+
+        UndoCapacity capacity = await UndoCapacity.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
+        foreach (UndoStep step in _plan.Read())
+        {
+            capacity.Add(step);
+        }
+
+        if (await capacity.FindObstaclesAsync(deletesFirst: !_plan.HasKubernetesObjects, cancellation).ConfigureAwait(false)
+            is [_, ..] obstacles)
+        {
+            throw new CommandException(ExitCodes.Error, string.Join('\n',
+                ["the plan does not fit, and nothing was written.", .. obstacles, kind.SpaceAdvice]));
+        }
+
+        if (_plan.HasKubernetesObjects)
+        {
+            Output.Say(KubernetesObjects.Warning);
+        }
+
+        if (IsDryRun || (!IsUnattended && context.Terminal.Keyboard is null))
+        {
+            Output.Say($"This command writes the plan, and skips keys that are changed until then:\n{repeat}");
+            return IsDryRun ? ExitCodes.Success
+                : throw new CommandException(ExitCodes.Error, "nothing was written: without a terminal, --yes is required");
+        }
+
+        if (!IsUnattended && !Confirm(_plan.Count))
+        {
+            throw new CommandException(ExitCodes.Error, "nothing was written");
+        }
+
+        await WriteAsync(live, repeat, cancellation).ConfigureAwait(false);
+        return Output.Skipped == 0 ? ExitCodes.Success : throw new CommandException(ExitCodes.Error,
+            $"{PlanOutput.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
+    }
+
+    private bool Confirm(long count)
+    {
+        context.Terminal.Error.Write($"Write {PlanOutput.Keys(count)}? Type yes: ");
+        return context.Terminal.Keyboard!.ReadLine()?.Trim().ToUpperInvariant() is "YES" or "Y";
+    }
+
+    private async Task WriteAsync(LivePrefix live, string repeat, CancellationToken cancellation)
+    {
+        var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
+        if (kind.NeedsAllToFit && await writer.FindTooLargeAsync(_plan.Read(), cancellation).ConfigureAwait(false) is { } large)
+        {
+            throw new CommandException(ExitCodes.Error, $"nothing was written: {ValueText.Of(large.Key)}, with a value of "
+                + $"{large.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)");
+        }
+
+        // Both commands are printed first, because the process may be killed at any time.
+        long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
+        Output.Say($"Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
+            + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0)}");
+        bool isFinished = false;
+        try
+        {
+            await writer.WriteAsync(_plan.Read(), _plan.HasKubernetesObjects, cancellation).ConfigureAwait(false);
+            isFinished = true;
+        }
+        catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
+        {
+            throw new CommandException(ExitCodes.Error, $"{error.Message}\n"
+                + $"Raise the limit or the quota, and continue with the first command above. {kind.SpaceAdvice}");
+        }
+        finally
+        {
+            Output.EndWriting(before, writer, isFinished);
+        }
+
+        if (Output.Written > 0)
+        {
+            Output.Say($"To undo this {kind.Command}, as long as revision {before} is not compacted:\n"
+                + _commands.Reverse(live.Prefix, before, writer.LastRevision));
+        }
+    }
+}

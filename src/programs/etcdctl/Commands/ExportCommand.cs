@@ -1,0 +1,55 @@
+using Google.Protobuf;
+using Quorate.Admin.Exports;
+using Quorate.Admin.Undo;
+using Quorate.Client;
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Output;
+using Quorate.Protocol.KeyValues;
+using Quorate.Tools.Undo;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>The command "export".</summary>
+internal static class ExportCommand
+{
+    private static readonly Flag<long> s_revision = Flag.Unsigned("rev", 0, "Revision to export; 0 means the latest one");
+    private static readonly Flag<string> s_out = Flag.Text("out", "-",
+        "File to write, which is replaced only when the export is complete; - is standard output")
+        .Where(path => path.Length > 0 && !Directory.Exists(path), "must name a file");
+
+    public static FlagSet Flags(FlagSet flags) =>
+        flags.Add(s_revision, s_out, CommonFlags.SimpleOrJson.WithHelp("Output format: simple or json; both write JSON"));
+
+    public static async Task<int> RunAsync(PrefixContext context)
+    {
+        ByteString prefix = context.ReadPrefix();
+        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        var live = new LivePrefix(client, prefix);
+        long revision = context.Flags.Get(s_revision) is > 0 and var given ? given
+            : (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
+        using OutputFile? file = context.Flags.Get(s_out) is not "-" and var path ? new OutputFile(path) : null;
+
+        // Windows PowerShell decodes redirected output with the console's code page, which only ASCII survives.
+        var writer = new ExportWriter(file?.Writer ?? context.Terminal.Output, prefix,
+            isAscii: file is null && OperatingSystem.IsWindows());
+        try
+        {
+            await foreach (KeyValue pair in live.ReadAsync(revision, mayAdvance: false, default).ConfigureAwait(false))
+            {
+                writer.Add(pair);
+            }
+        }
+        catch (EtcdCompactedException)
+        {
+            throw new CommandException(ExitCodes.Error, $"the export failed, because revision {revision} has been compacted");
+        }
+
+        writer.End();
+        file?.Commit();
+        string leases = writer.Leased == 0 ? ""
+            : $" By default, an import skips the {PlanOutput.Keys(writer.Leased)} with a lease.";
+        await context.Terminal.Error.WriteLineAsync($"Exported {PlanOutput.Keys(writer.Count)} at revision {revision}.{leases}")
+            .ConfigureAwait(false);
+        return ExitCodes.Success;
+    }
+}

@@ -1,0 +1,46 @@
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
+using Quorate.Tools;
+using Quorate.Tools.Undo;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>The commands that work on a whole prefix: "changes", "undo", "export" and "import".</summary>
+internal static class PrefixCommands
+{
+    public static readonly IReadOnlyList<CtlCommand> All =
+    [
+        Create("changes", "[prefix] [options]",
+            "Lists past changes to the keys under a prefix. To read them from a backup, use \"etcdutl changes\"",
+            "etcdctl changes /config/ --since 10m", ChangesCommand.Flags, ChangesCommand.RunAsync),
+        Create("undo", "<prefix> [options]",
+            "Reverts the keys under a prefix to an earlier state, after showing the planned writes. To read that state from a "
+            + "backup, use \"etcdutl undo\"",
+            "etcdctl undo /config/ --revision 41", UndoCommand.Flags, UndoCommand.RunAsync),
+        Create("export", "[prefix] [options]",
+            "Writes the keys under a prefix at one revision as JSON, sorted and readable in a diff",
+            "etcdctl export /config/ --out config.json", ExportCommand.Flags, ExportCommand.RunAsync),
+        Create("import", "<file> [options]",
+            "Writes the keys of a file from \"export\" or \"get -w json\", after checking the whole file and showing the planned "
+            + "writes. The file - is standard input",
+            "etcdctl import config.json --dest-prefix /production/ --dry-run", ImportCommand.Flags, ImportCommand.RunAsync),
+    ];
+
+    private static CtlCommand Create(string path, string usage, string description, string example,
+        Func<FlagSet, FlagSet> addFlags, Func<PrefixContext, Task<int>> run) => new(path, usage, description, example,
+        flags => addFlags(flags).Add(ConnectionFlags.CommandTimeout.WithDefault(PrefixContext.CommandTimeout)),
+        context => RunAsync(context, run))
+        {
+            YieldsAbbreviations = true,
+        };
+
+    private static async Task<int> RunAsync(CtlContext context, Func<PrefixContext, Task<int>> run)
+    {
+        using var progress = new ConsoleProgress(Console.Error.WriteLine);
+        await using var output = new StreamWriter(Printer.Output, leaveOpen: true) { NewLine = "\n" };
+        using StreamReader? keyboard = Input.IsTerminal ? new StreamReader(Input.Source, leaveOpen: true) : null;
+        return await run(new PrefixContext("etcdctl", context.Flags, context.Arguments,
+            new(output, Console.Error, keyboard, progress), context.ConnectForPagesAsync)).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,68 @@
+using Quorate.Storage.Files;
+
+namespace Quorate.Etcdctl.Output;
+
+/// <summary>
+/// A text file that replaces its predecessor only when it is complete, and keeps its mode. A new file is private to its owner.
+/// </summary>
+internal sealed class OutputFile : IDisposable
+{
+    private readonly string _path;
+    private readonly string? _partial;
+    private readonly FileStream _file;
+
+    public OutputFile(string path)
+    {
+        // A device or a pipe must not be replaced. Like an empty file, it has no content to protect.
+        FileStream? old = File.Exists(path) ? new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite) : null;
+        if (old is not null && (!old.CanSeek || old.Length == 0))
+        {
+            (_path, _file) = (path, old);
+        }
+        else
+        {
+            old?.Dispose();
+            _path = old is null ? path
+                : File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path;
+            _partial = $"{_path}.{Random.Shared.Next():x}.part";
+            var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+            if (!OperatingSystem.IsWindows())
+            {
+                options.UnixCreateMode = old is null ? UnixFileMode.UserRead | UnixFileMode.UserWrite
+                    : File.GetUnixFileMode(_path);
+            }
+
+            _file = new FileStream(_partial, options);
+        }
+
+        Writer = new StreamWriter(_file, bufferSize: 1 << 16);
+    }
+
+    public TextWriter Writer { get; }
+
+    public void Commit()
+    {
+        Writer.Flush();
+        if (_partial is not null)
+        {
+            FileSync.Run(_file);
+            _file.Dispose();
+            File.Move(_partial, _path, overwrite: true);
+        }
+    }
+
+    public void Dispose()
+    {
+        try
+        {
+            _file.Dispose();
+        }
+        finally
+        {
+            if (_partial is not null)
+            {
+                File.Delete(_partial);
+            }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+using Quorate.Admin.Undo;
+using Quorate.Client;
+using Quorate.CommandLine;
+using Quorate.Tools;
+using Quorate.Tools.Undo;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>Runs "changes" and "undo". Unlike in etcdctl, they can also read a backup.</summary>
+internal static class PrefixCommands
+{
+    public static void ChangesFlags(FlagSet flags) => BackupSource.AddFlags(AddConnection(ChangesCommand.Flags(flags)));
+
+    public static void UndoFlags(FlagSet flags) => BackupSource.AddUndoFlags(AddConnection(UndoCommand.Flags(flags)));
+
+    public static int Run(UtlContext context, Func<PrefixContext, Task<int>> command)
+    {
+        using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
+        var terminal = new Terminal(Console.Out, Console.Error, Console.IsInputRedirected ? null : Console.In, progress);
+        return RunAsync(context, terminal, command).GetAwaiter().GetResult();
+    }
+
+    public static async Task<int> RunAsync(UtlContext context, Terminal terminal, Func<PrefixContext, Task<int>> command)
+    {
+        using var backup = BackupSource.Open(context.Flags);
+        return await command(new PrefixContext("etcdutl", context.Flags, context.Arguments, terminal,
+            () => ConnectAsync(context.Flags))
+        {
+            Backup = backup,
+        }).ConfigureAwait(false);
+    }
+
+    private static FlagSet AddConnection(FlagSet flags) => flags.Add(ConnectionFlags.Define(PrefixContext.CommandTimeout));
+
+    private static async Task<EtcdClient> ConnectAsync(FlagSet flags)
+    {
+        EtcdClientOptions options = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
+        return new EtcdClient(options with { MaxReceiveBytes = options.MaxReceiveBytes ?? LivePrefix.MaxAnswerBytes });
+    }
+}

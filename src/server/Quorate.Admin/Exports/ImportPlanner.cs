@@ -1,0 +1,89 @@
+using Google.Protobuf;
+using Quorate.Admin.Undo;
+using Quorate.CommandLine;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Admin.Exports;
+
+/// <summary>Plans an import as an undo whose earlier state is a file.</summary>
+internal sealed class ImportPlanner
+{
+    private readonly ImportFile _file;
+    private readonly ImportOptions _options;
+    private readonly ByteString _source;
+    private readonly ByteString _destination;
+
+    /// <exception cref="CommandException">The options do not suit the file.</exception>
+    public ImportPlanner(ImportFile file, ImportOptions options)
+    {
+        (_file, _options) = (file, options);
+        _source = options.Prefix ?? file.Prefix ?? ByteString.Empty;
+        _destination = options.Destination ?? _source;
+        ByteString? first = null, last = null;
+        foreach (KeyValue pair in ReadPairs())
+        {
+            (first, last, Count) = (first ?? pair.Key, pair.Key, Count + 1);
+        }
+
+        if (GetValidationError(first) is { } problem)
+        {
+            throw CommandException.BadArguments(problem);
+        }
+
+        Scope = options.Deletes || !_destination.IsEmpty || first is null ? _destination
+            : ByteString.CopyFrom(first.Span[..first.Span.CommonPrefixLength(last!.Span)]);
+    }
+
+    /// <summary>The number of selected keys.</summary>
+    public long Count { get; }
+
+    /// <summary>The prefix to compare with the file: the destination or, without one, what all keys begin with.</summary>
+    public ByteString Scope { get; }
+
+    /// <param name="head">The current revision of the cluster.</param>
+    /// <param name="earlier">Keys that were changed after this revision are skipped; null to skip none.</param>
+    public IAsyncEnumerable<UndoStep> PlanAsync(LivePrefix live, long head, long? earlier, CancellationToken cancellation)
+    {
+        var target = new UndoTarget(0, ReadPairs().ToAsyncEnumerable())
+        {
+            AtEnd = earlier is { } revision ? live.ReadAsync(revision, mayAdvance: false, cancellation) : null,
+            IsOfOtherCluster = true,
+            WritesWithoutTheirLease = true,
+        };
+        return new UndoPlanner(live, target).PlanAsync(head, cancellation)
+            .Where(step => step.Then is not null || _options.Deletes)
+            .Select(step => !_options.WritesLeasedKeys && step is { HasLeaseEnded: true } or { Now.Lease: not 0 }
+                ? step with { Action = UndoAction.SkipLeased } : step);
+    }
+
+    /// <summary>Replacing /staging/ with /prod would create /proddb, and --delete would reach into /production/.</summary>
+    private static bool LacksSlash(ByteString prefix, ByteString other) =>
+        other.Span.EndsWith("/"u8) && prefix.Span is [.., var last] && char.IsAsciiLetterOrDigit((char)last);
+
+    private string? GetValidationError(ByteString? firstKey) => _options switch
+    {
+        _ when _file.Prefix is { } exported && !_source.Span.StartsWith(exported.Span) =>
+            $"--prefix must begin with {GoText.Quote(exported.Span)}, which was exported; --dest-prefix moves the keys",
+        { Prefix: not null } when Count == 0 => $"no key in the file begins with {GoText.Quote(_source.Span)}",
+        { Prefix: null, Destination: not null } when _file.Prefix is null =>
+            "the file does not name its prefix: give the one to replace with --prefix",
+        _ when LacksSlash(_source, _destination) || LacksSlash(_destination, _source) =>
+            $"only one of {GoText.Quote(_source.Span)} and {GoText.Quote(_destination.Span)} ends with a slash: "
+            + "correct --prefix or --dest-prefix",
+        _ when firstKey is { IsEmpty: true } => $"the key {GoText.Quote(_source.Span)} would be empty without its prefix",
+        { Deletes: true } when _file.IsPartial => "--delete needs all keys, but the file is from a get with a limit or a filter",
+        { Deletes: true } when Count == 0 => "--delete refuses a file without keys; `etcdctl del --prefix` empties a prefix",
+        { Deletes: true, MayDeleteAll: false } when _destination.IsEmpty =>
+            "without a prefix, --delete affects all keys in the cluster: give --prefix or --all-keys",
+        _ => null,
+    };
+
+    private IEnumerable<KeyValue> ReadPairs()
+    {
+        foreach (KeyValue pair in _file.Read().Where(pair => pair.Key.Span.StartsWith(_source.Span)))
+        {
+            pair.Key = UnsafeByteOperations.UnsafeWrap((byte[])[.. _destination.Span, .. pair.Key.Span[_source.Length..]]);
+            yield return pair;
+        }
+    }
+}

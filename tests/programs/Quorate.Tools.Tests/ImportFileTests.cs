@@ -1,0 +1,96 @@
+using System.Text;
+using Google.Protobuf;
+using Quorate.Admin.Exports;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>What "import" reads and refuses before it connects. Single quotes in the samples stand for double quotes.</summary>
+[Collection("console")]
+public sealed class ImportFileTests
+{
+    private const string Exported = "{'prefix':'/p/','keys':[{'key':'/p/','value':''},{'key':'/p/a','value':'1'}]}";
+    private const string Response = "{'header':{'revision':2},'kvs':[{'key':'L3AvYQ==','value':'MQ=='}],'count':";
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Any_bytes_survive_an_export(bool isAscii)
+    {
+        var random = new Random(1);
+        string[] parts = ["\n", "\r", "\t", "\"", "\\", "a", "ä", "😀", "\ufeff", "\u2028", "\u007f", " ", "//", "\0"];
+        ByteString Next() => random.Next(4) == 0 ? ByteString.CopyFrom(random.GetItems<byte>([0xff, 0xc3, 0xa4, 10], 3))
+            : ByteString.CopyFromUtf8(string.Concat(random.GetItems(parts, random.Next(8))));
+        KeyValue[] pairs = [.. Enumerable.Range(0, 5000).Select(number =>
+            new KeyValue { Key = ByteString.CopyFrom([.. Encoding.ASCII.GetBytes($"{number:D4}"), .. Next()]), Value = Next() })];
+        pairs[7].Value = ByteString.CopyFromUtf8(new string('ä', 200_000));
+        using var text = new StringWriter();
+        var writer = new ExportWriter(text, ByteString.Empty, isAscii);
+        Array.ForEach(pairs, writer.Add);
+        writer.End();
+
+        using ImportFile file = ImportParser.Parse(new MemoryStream(Encoding.UTF8.GetBytes(text.ToString())));
+        Assert.Equal(pairs, file.Read());
+        Assert.Equal(isAscii, Ascii.IsValid(text.ToString()));
+    }
+
+    [Theory]
+    [InlineData("utf-8", true)]
+    [InlineData("utf-16", true)]
+    [InlineData("utf-16", false)]
+    [InlineData("utf-16BE", true)]
+    [InlineData("utf-32", true)]
+    public void A_file_is_read_as_editors_save_it(string name, bool hasMark)
+    {
+        string text = (hasMark ? "\ufeff" : "")
+            + "{'keys':[\r\n{'value':'ä😀','key':'b'}, // note\r\n{'key':'a','lines':[\r\n'x',\r\n'y']},\r\n],'prefix':''}\r\n";
+        using ImportFile file = Parse(text, Encoding.GetEncoding(name));
+        Assert.Equal(["a=x\ny", "b=ä😀"], file.Read().Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
+    }
+
+    [Fact]
+    public void A_file_that_is_cut_off_anywhere_is_refused() => Assert.All(Enumerable.Range(0, Exported.Length), length =>
+        Assert.Equal("line 1: the file is empty or ends too early",
+            Assert.Throws<InvalidDataException>(() => Parse(Exported[..length], Encoding.UTF8)).Message));
+
+    [Theory]
+    [InlineData("/p/a\n1\n", "line 1: invalid JSON")]
+    [InlineData("[]", "line 1: expected a JSON object")]
+    [InlineData("{}", "line 1: the field 'keys' is missing")]
+    [InlineData("{'keys':[\n<<<<<<< HEAD", "line 2: invalid JSON")]
+    [InlineData(Exported + "\n" + Exported, "line 2: invalid JSON")]
+    [InlineData("{'keys':[\n{'key':'a','value':'ä'}]}", "line 2: the text is not valid Unicode")]
+    [InlineData("{'keys':[{'key':'a','value':'\\ud800'}]}", "line 1: the text is not valid Unicode")]
+    [InlineData("{'keys':[{'key':'a','value':1}]}", "line 1: 'value' must be a string")]
+    [InlineData("{'keys':[{'key':'a','vaule':''}]}", "line 1: unknown field 'vaule'")]
+    [InlineData("{'keys':[{'key':'a'}]}", "line 1: the value is missing")]
+    [InlineData("{'keys':[{'key':'','value':''}]}", "line 1: the key is missing or empty")]
+    [InlineData("{'keys':[{'key':'a','value':'','lines':[]}]}", "line 1: 'value' is given twice")]
+    [InlineData("{'keys':[{'key':'a','valueBase64':'?'}]}", "line 1: 'valueBase64' is not valid base64")]
+    [InlineData("{'keys':[{'key':'a','value':''},\n{'key':'a','value':''}]}", "line 2: the key 'a' is already in line 1")]
+    [InlineData("{'prefix':'b','keys':[\n{'key':'a','value':''}]}", "line 2: the key 'a' does not begin with")]
+    [InlineData("{'kvs':[{'key':'YQ=='}]}", "line 1: no key has a value")]
+    public void An_error_names_its_line(string text, string message) => Assert.StartsWith(message.Replace('\'', '"'),
+        Assert.Throws<InvalidDataException>(() => Parse(text, Encoding.Latin1)).Message);
+
+    [Theory]
+    [InlineData(Exported, "--dest-prefix=", "must not be empty")]
+    [InlineData(Exported, "--dest-prefix=/prod", "ends with a slash")]
+    [InlineData(Exported, "--prefix=/ --delete", "--prefix must begin with")]
+    [InlineData(Exported, "--prefix=/p/b", "no key in the file")]
+    [InlineData(Exported, "--no-dest-prefix", "would be empty")]
+    [InlineData("{'prefix':'/p/','keys':[]}", "--delete", "a file without keys")]
+    [InlineData(Response + "1}", "--delete", "give --prefix or --all-keys")]
+    [InlineData(Response + "1}", "--dest-prefix=/q/", "does not name its prefix")]
+    [InlineData(Response + "2}", "--prefix=/p/ --delete", "a limit or a filter")]
+    public async Task Flags_that_would_write_or_delete_the_wrong_keys_are_refused(string text, string flags, string message)
+    {
+        (int code, _, string error) =
+            await InProcessEtcdctl.RunAsync(["import", "-", "--endpoints=", .. flags.Split(' ')], text.Replace('\'', '"'));
+        Assert.Contains(message, error);
+        Assert.Equal(128, code);
+    }
+
+    private static ImportFile Parse(string text, Encoding encoding) =>
+        ImportParser.Parse(new MemoryStream(encoding.GetBytes(text.Replace('\'', '"'))));
+}

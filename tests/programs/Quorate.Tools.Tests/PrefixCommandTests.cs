@@ -1,0 +1,202 @@
+using Quorate.Client;
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Commands;
+using Quorate.Testing;
+using Quorate.Tools.Undo;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>Runs "export", "import", "changes" and "undo" of etcdctl against a member with low limits.</summary>
+[Collection("console")]
+public sealed class PrefixCommandTests : IAsyncLifetime
+{
+    private readonly string _folder = Directory.CreateTempSubdirectory("quorate-export-").FullName;
+    private EtcdTestCluster _cluster = null!;
+    private EtcdClient _client = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _cluster = await EtcdTestCluster.StartAsync(configure: options =>
+            (options.Flags["max-txn-ops"], options.Flags["max-request-bytes"], options.Flags["bcrypt-cost"]) =
+                ("2", "9000", "4"));
+        _client = Connect();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _cluster.DisposeAsync();
+        Directory.Delete(_folder, recursive: true);
+    }
+
+    [Fact]
+    public async Task An_export_is_sorted_readable_and_of_one_revision()
+    {
+        await PutAsync("/s/text=größe \"1\"", "/s/lines=a\nb\n", "/s/binary=\0", "/t=outside");
+        await RunAsync($"put /s/lock 1 --lease={await GrantAsync()}");
+        await PutAsync("/s/text=later");
+        Assert.Equal("""
+            {
+              "prefix": "/s/",
+              "keys": [
+                {"key": "/s/binary", "valueBase64": "AA=="},
+                {"key": "/s/lines", "lines": [
+                  "a",
+                  "b",
+                  ""
+                ]},
+                {"key": "/s/lock", "leased": true, "value": "1"},
+                {"key": "/s/text", "value": "größe \"1\""}
+              ]
+            }
+
+            """, await RunAsync("export /s/ --rev=6"));
+    }
+
+    [Fact]
+    public async Task Only_a_complete_export_replaces_the_file()
+    {
+        await PutAsync("/s/a=1", "/s/a=2");
+        await RunAsync("compaction 3");
+        string path = Path.Combine(_folder, "f");
+        await File.WriteAllTextAsync(path, "old");
+        Assert.Contains("revision 2 has been compacted", await RunAsync("export /s/ --rev=2 --out ~/f", code: 1));
+        Assert.Equal("old", await File.ReadAllTextAsync(path));
+        await RunAsync("export /s/ --out ~/f");
+        Assert.Equal(await RunAsync("export /s/"), await File.ReadAllTextAsync(path));
+        Assert.Equal([path], Directory.GetFiles(_folder));
+    }
+
+    [Theory]
+    [InlineData("export /s/", "")]
+    [InlineData("get /s/ --prefix -w json", " --prefix=/s/")]
+    [InlineData("get /s/ --prefix -w json --hex --order=DESCEND", " --prefix=/s/")]
+    public async Task An_import_moves_a_prefix_deletes_only_when_asked_and_can_be_undone(string export, string flags)
+    {
+        await PutAsync("/s/a=1", "/s/b=", "/s/c=3", "/p/a=0", "/p/x=9");
+        string file = await RunAsync(export), import = "import - --dest-prefix=/p/" + flags;
+        Assert.Contains("2 to create, 1 to update, 0 to delete", await RunAsync($"{import} --dry-run", file));
+        Assert.Contains("--yes is required", await RunAsync(import, file, code: 1));
+        Assert.Equal("a=0 x=9", await StateAsync());
+        await RunAsync($"{import} --yes", file);
+        Assert.Equal("a=1 b= c=3 x=9", await StateAsync());
+        Assert.Contains("There is nothing to import.", await RunAsync(import, file));
+        string output = await RunAsync($"{import} --yes --delete", file);
+        Assert.Equal("a=1 b= c=3", await StateAsync());
+        Assert.EndsWith("delete  \"/p/x\"\n", await RunAsync("changes /p/"));
+        await RunAsync($"{CommandsIn(output)[^1]} --yes");
+        Assert.Equal("a=1 b= c=3 x=9", await StateAsync());
+    }
+
+    [Theory]
+    [InlineData("skip", "b=0@ lock=0@", "3 keys will be skipped")]
+    [InlineData("permanent", "a=1 b=2", "1 key will be made permanent, because the lease cannot be imported")]
+    [InlineData("1h", "a=1@ b=2", "1 key will be written with one new lease of 1h")]
+    public async Task An_import_says_what_it_does_with_leased_keys(string policy, string state, string message)
+    {
+        string lease = await GrantAsync();
+        await RunAllAsync($"put /s/a 1 --lease={lease}", "put /s/b 2", $"put /p/b 0 --lease={lease}",
+            $"put /p/lock 0 --lease={lease}");
+        string import = $"import - -y --dest-prefix=/p/ --delete --leased-keys={policy}", file = await RunAsync("export /s/");
+        Assert.Contains(message, await RunAsync(import, file));
+        Assert.Equal(state, await StateAsync());
+        Assert.DoesNotContain("Wrote", await RunAsync(import, file));
+    }
+
+    [Fact]
+    public async Task Keys_that_change_before_the_confirmation_are_not_overwritten()
+    {
+        string path = Path.Combine(_folder, "f");
+        await File.WriteAllTextAsync(path, FileOf("1", "2"));
+        using var keyboard = new Keyboard(() => PutAsync("/p/a=theirs"));
+        var context = new PrefixContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
+            new Terminal(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
+        CommandException error = await Assert.ThrowsAsync<CommandException>(() => ImportCommand.RunAsync(context));
+        Assert.StartsWith("1 key of the plan had to be skipped", error.Message);
+        Assert.Equal("a=theirs b=2", await StateAsync());
+    }
+
+    [Fact]
+    public async Task The_command_from_a_dry_run_skips_keys_that_have_changed_since()
+    {
+        await PutAsync("/p/b=0");
+        string file = FileOf("1", "2", "3"), plan = await RunAsync("import - --delete --dry-run", file);
+        await RunAllAsync("put /p/a theirs", "del /p/b", "put /p/new theirs");
+        Assert.Contains("2 keys changed after revision 2", await RunAsync(CommandsIn(plan)[0], file, code: 1));
+        Assert.Equal("a=theirs c=3 new=theirs", await StateAsync());
+    }
+
+    [Fact]
+    public async Task A_value_above_the_request_limit_stops_an_import_before_its_first_write()
+    {
+        string large = new('x', 8000);
+        Assert.Contains("nothing was written: \"/p/b\", with a value of 16000 bytes",
+            await RunAsync("import - -y", FileOf("1", large + large), code: 1));
+        Assert.Equal("", await StateAsync());
+        await RunAsync("import - -y", FileOf(large, large));
+        Assert.Equal($"a={large} b={large}", await StateAsync());
+    }
+
+    [Fact]
+    public async Task An_import_that_fails_midway_says_how_far_it_got_and_its_command_continues()
+    {
+        await RunAllAsync("user add root:secret", "user add ann:secret", "role add p", "user grant-role ann p",
+            "role grant-permission p read /p/ --prefix", "role grant-permission p write /p/a /p/c", "auth enable");
+        string file = FileOf("1", "2", "3", "4"), output = await RunAsync("import - -y --user=ann:secret", file, code: 1);
+        Assert.Matches("(?s)Wrote 2 of 4 keys.*permission denied", output);
+        Assert.DoesNotContain("secret", output);
+        await RunAsync("role grant-permission p write /p/c /p/e --user=root:secret");
+        Assert.Contains("Wrote 2 of 2 keys", await RunAsync($"{CommandsIn(output)[0]} --password=secret", file));
+        Assert.Equal("1\n2\n3\n4\n", await RunAsync("get /p/ --prefix --print-value-only --user=ann:secret"));
+    }
+
+    private static string FileOf(params string[] values) => """{"prefix":"/p/","keys":["""
+        + string.Join(',', values.Select((value, index) => $$"""{"key":"/p/{{(char)('a' + index)}}","value":"{{value}}"}"""))
+        + "]}";
+
+    private static string[] CommandsIn(string output) =>
+        [.. output.Split("\n  etcdctl ")[1..].Select(rest => rest.Split('\n')[0])];
+
+    private EtcdClient Connect() => _cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) });
+
+    /// <summary>The endpoint is in the environment, so a suggested command fails if it repeats that as a flag.</summary>
+    private async Task<string> RunAsync(string line, string input = "", int code = 0)
+    {
+        (int actual, string output, string error) = await InProcessEtcdctl.RunAsync(
+            [.. line.Split(' ').Select(word => word.Replace("~", _folder, StringComparison.Ordinal))], input, asHex: false,
+            ("ETCDCTL_ENDPOINTS", _client.Options.Endpoints[0]), ("ETCDCTL_DIAL_TIMEOUT", "1m"),
+            ("ETCDCTL_COMMAND_TIMEOUT", "1m"));
+        Assert.True(actual == code, output + error);
+        return code == 0 ? output : output + error;
+    }
+
+    private async Task RunAllAsync(params string[] lines)
+    {
+        foreach (string line in lines)
+        {
+            await RunAsync(line);
+        }
+    }
+
+    private async Task PutAsync(params string[] pairs)
+    {
+        foreach (string[] pair in pairs.Select(pair => pair.Split('=')))
+        {
+            await _client.PutAsync(pair[0], pair[1]);
+        }
+    }
+
+    private async Task<string> GrantAsync() => (await RunAsync("lease grant 3600")).Split(' ')[1];
+
+    /// <summary>The keys under /p/. Those with a lease end with @.</summary>
+    private async Task<string> StateAsync() => string.Join(' ', (await _client.GetPrefixAsync("/p/")).Select(pair =>
+        $"{GoText.FromBytes(pair.Key.Span[3..])}={GoText.FromBytes(pair.Value.Span)}{(pair.Lease == 0 ? "" : "@")}"));
+
+    private sealed class Keyboard(Func<Task> beforeAnswer) : TextReader
+    {
+        public override string ReadLine()
+        {
+            beforeAnswer().GetAwaiter().GetResult();
+            return "yes";
+        }
+    }
+}
