@@ -1,0 +1,62 @@
+using System.Runtime.CompilerServices;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace Quorate.Client.Json;
+
+/// <summary>Reads and writes values as JSON. The methods call the client's own, so a mock sets up those.</summary>
+public static class EtcdJson
+{
+    /// <summary>Converts a value to JSON in UTF-8, for any method that takes a value.</summary>
+    public static EtcdBytes Serialize<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);
+
+    /// <summary>Parses the value of a pair. It may begin with the byte order mark of UTF-8 or UTF-16, as files often do.</summary>
+    /// <exception cref="JsonException">The value is not JSON of this type. The message names the key.</exception>
+    public static T? ReadJson<T>(this EtcdPair pair, JsonTypeInfo<T> type)
+    {
+        ArgumentNullException.ThrowIfNull(pair);
+        try
+        {
+            return pair.Value.Span switch
+            {
+                [0xef, 0xbb, 0xbf, .. var text] => JsonSerializer.Deserialize(text, type),
+                [0xff, 0xfe, .. var text] => JsonSerializer.Deserialize(Encoding.Unicode.GetString(text), type),
+                [0xfe, 0xff, .. var text] => JsonSerializer.Deserialize(Encoding.BigEndianUnicode.GetString(text), type),
+                var text => JsonSerializer.Deserialize(text, type),
+            };
+        }
+        catch (JsonException error)
+        {
+            throw new JsonException($"the value of {pair.KeyText} at revision {pair.ModRevision} is invalid: {error.Message}",
+                error.Path, error.LineNumber, error.BytePositionInLine, error);
+        }
+    }
+
+    /// <summary>Reads a key. Returns null if it does not exist.</summary>
+    public static async Task<JsonEntry<T>?> GetJsonAsync<T>(this EtcdClient client, EtcdBytes key, JsonTypeInfo<T> type,
+        CancellationToken cancellation = default) =>
+        await client.GetAsync(key, cancellation).ConfigureAwait(false) is { } pair ? new JsonEntry<T>(pair, type) : null;
+
+    /// <inheritdoc cref="EtcdClient.PutAsync(EtcdBytes, EtcdBytes, long, CancellationToken)"/>
+    public static Task<long> PutJsonAsync<T>(this EtcdClient client, EtcdBytes key, T value, JsonTypeInfo<T> type, long lease = 0,
+        CancellationToken cancellation = default) => client.PutAsync(key, Serialize(value, type), lease, cancellation);
+
+    /// <summary>Returns each change of a key or a range. An invalid value does not end the watch.</summary>
+    /// <inheritdoc cref="EtcdClient.WatchAsync(KeyRange, WatchOptions?, CancellationToken)"/>
+    public static async IAsyncEnumerable<JsonEntry<T>> WatchJsonAsync<T>(this EtcdClient client, KeyRange range,
+        JsonTypeInfo<T> type, WatchOptions? options = null, [EnumeratorCancellation] CancellationToken cancellation = default)
+    {
+        await foreach (WatchBatch batch in client.WatchAsync(range, options, cancellation).ConfigureAwait(false))
+        {
+            foreach (WatchEvent change in batch.Events)
+            {
+                yield return new JsonEntry<T>(change.Pair, type)
+                {
+                    IsDelete = change.IsDelete,
+                    Previous = change.Previous is { } previous ? new JsonEntry<T>(previous, type) : null,
+                };
+            }
+        }
+    }
+}
