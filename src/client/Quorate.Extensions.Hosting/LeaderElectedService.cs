@@ -16,6 +16,7 @@ internal sealed partial class LeaderElectedService<
     private static readonly bool s_takesLeadership = typeof(TWorker).GetConstructors()
         .Any(constructor => constructor.GetParameters().Any(parameter => parameter.ParameterType == typeof(Leadership)));
 
+    private readonly ILogger _logger = logger;
     private readonly BackgroundLoop _loop = new($"The election {name}", logger, client.Options.TimeProvider);
     private readonly ShutdownBudget _budget = services.GetRequiredService<ShutdownBudget>();
     private readonly SemaphoreSlim _leading = new(1, 1);
@@ -109,7 +110,7 @@ internal sealed partial class LeaderElectedService<
                     s_takesLeadership ? [leadership] : []);
                 try
                 {
-                    await WorkAsync(worker, stopping, term, overdue).ConfigureAwait(false);
+                    await WorkAsync(worker, leadership, stopping, term, overdue).ConfigureAwait(false);
                 }
                 finally
                 {
@@ -132,18 +133,21 @@ internal sealed partial class LeaderElectedService<
         }
     }
 
-    private static async Task WorkAsync(TWorker worker, TaskCompletionSource stopping, CancellationToken term,
-        CancellationToken overdue)
+    private static async Task WorkAsync(TWorker worker, Leadership leadership, TaskCompletionSource stopping,
+        CancellationToken term, CancellationToken overdue)
     {
+        // This method continues on the thread that ends the term, after the callbacks of the worker, which register later.
+        var over = new TaskCompletionSource();
+        CancellationTokenRegistration ending = term.Register(over.SetResult);
         Task work = Task.CompletedTask;
         try
         {
             await worker.StartAsync(term).ConfigureAwait(false);
             work = (worker as BackgroundService)?.ExecuteTask ?? work;
-            await work.WaitAsync(term).ConfigureAwait(false);
+            await (await Task.WhenAny(work, over.Task).ConfigureAwait(false)).ConfigureAwait(false);
 
             // If the worker finishes, this host stays the leader. Otherwise another host would do the same work again.
-            await Task.Delay(Timeout.Infinite, term).ConfigureAwait(false);
+            await over.Task.ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (term.IsCancellationRequested)
         {
@@ -151,7 +155,11 @@ internal sealed partial class LeaderElectedService<
         }
         finally
         {
+            ending.Unregister();
             stopping.SetResult();
+
+            // A loss has a thread of its own, and must not wait for the pool. The thread that stops the host must not be blocked.
+            await Task.CompletedTask.ConfigureAwait(leadership.IsLost ? default : ConfigureAwaitOptions.ForceYielding);
             await worker.StopAsync(overdue).ConfigureAwait(false);
         }
 

@@ -85,6 +85,25 @@ public sealed class LeaseKeeperTests
         Assert.True(session.IsLost);
     }
 
+    [Fact]
+    public async Task A_lock_is_lost_by_the_clock_although_no_timer_fires()
+    {
+        await using TestMember member = await TestMember.StartAsync();
+        await using var relay = new Relay(member.Endpoint);
+        var time = new TimeWithoutTimers();
+        await using var client =
+            new EtcdClient(new EtcdClientOptions { Endpoints = [relay.Endpoint], TimeProvider = time, CallTimeout = null });
+        EtcdLock held = await client.LockAsync("build", TimeSpan.FromSeconds(1000));
+        CancellationToken lost = held.Lost;
+        relay.Cut();
+
+        time.Advance(TimeSpan.FromSeconds(799));
+        Assert.False(held.IsLost);
+        time.Advance(TimeSpan.FromSeconds(2));
+        Assert.True(held.IsLost);
+        Assert.True(lost.IsCancellationRequested);
+    }
+
     /// <summary>Also checks that the session still holds its lock after the second client has taken it over.</summary>
     [Fact]
     public async Task Another_client_can_take_over_a_session_by_its_lease_id_after_a_call_to_Abandon()
@@ -100,6 +119,12 @@ public sealed class LeaseKeeperTests
         await resumed.DisposeAsync();
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => other.ResumeSessionAsync(session.LeaseId));
         Assert.Equal(StatusCode.NotFound, error.Code);
+    }
+
+    private sealed class TimeWithoutTimers : FakeTimeProvider
+    {
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            base.CreateTimer(_ => { }, state, dueTime, period);
     }
 
     private sealed class Leases : Lease.LeaseBase

@@ -3,31 +3,43 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Leasing;
 
 /// <summary>
-/// Tells users that a session or a lock has ended. Their callbacks run on the thread pool, and nothing waits for them. So a
+/// Tells users that a session or a lock has ended. Their callbacks run on other threads, and nothing waits for them. So a
 /// callback that throws or blocks cannot delay another signal or keep a lock from being released.
 /// </summary>
-internal sealed class EndSignal(ClientLog log)
+/// <param name="urgent">Runs the callbacks after a loss; null to use the thread pool, as after a normal end.</param>
+/// <param name="checkExpiry">Raises the signal if its time has come, so that no reader depends on a timer.</param>
+internal sealed class EndSignal(ClientLog log, UrgentTime? urgent, Action checkExpiry)
 {
+    private static readonly TimeSpan s_threadStartLimit = TimeSpan.FromSeconds(1);
+
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _source = new();
     private readonly HashSet<EndSignal> _dependents = [];
     private EndSignal? _cause;
+    private volatile bool _isLoss;
     private bool _isRaised;
 
-    public CancellationToken Token => _source.Token;
+    public CancellationToken Token
+    {
+        get
+        {
+            CatchUp();
+            return _source.Token;
+        }
+    }
 
-    /// <summary>The end was unexpected. It is set before the token is cancelled.</summary>
-    public bool IsLoss { get; private set; }
+    /// <summary>The end was unexpected. It is true from the moment at which a loss cancels the token.</summary>
+    public bool IsLoss => CatchUp();
 
     /// <summary>Creates a signal that is raised with this one, until it is detached.</summary>
     public EndSignal CreateDependent()
     {
         lock (_lock)
         {
-            var dependent = new EndSignal(log) { _cause = this };
+            var dependent = new EndSignal(log, urgent, checkExpiry) { _cause = this };
             if (_isRaised)
             {
-                dependent.Raise(IsLoss);
+                dependent.Raise(_isLoss);
             }
             else
             {
@@ -59,14 +71,47 @@ internal sealed class EndSignal(ClientLog log)
                 return false;
             }
 
-            (_isRaised, IsLoss) = (true, isLoss);
-            _ = CancelAsync();
+            (_isRaised, _isLoss) = (true, isLoss);
+            if (isLoss && urgent is not null)
+            {
+                urgent.CreateTimer(_ => Cancel(), null, TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+            }
+            else
+            {
+                _ = CancelAsync();
+            }
+
             foreach (EndSignal dependent in _dependents)
             {
                 dependent.Raise(isLoss);
             }
 
             return true;
+        }
+    }
+
+    /// <summary>Returns whether there was a loss. If so, it waits the moment until the token is cancelled.</summary>
+    private bool CatchUp()
+    {
+        checkExpiry();
+        bool isLoss = _isLoss;
+        if (isLoss && !SpinWait.SpinUntil(() => _source.IsCancellationRequested, s_threadStartLimit))
+        {
+            _ = CancelAsync();
+        }
+
+        return isLoss;
+    }
+
+    private void Cancel()
+    {
+        try
+        {
+            _source.Cancel();
+        }
+        catch (AggregateException error)
+        {
+            log.CallbackFailed(error);
         }
     }
 

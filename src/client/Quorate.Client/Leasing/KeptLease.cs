@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Quorate.Client.Telemetry;
 
 namespace Quorate.Client.Leasing;
 
@@ -19,12 +20,24 @@ internal sealed class KeptLease : IDisposable
     private readonly CancellationTokenSource _left = new();
     private int _interruptions;
 
+    /// <summary>The timestamp at which the lease counts as lost.</summary>
+    private long _trustedUntil = long.MaxValue;
+
     /// <summary>Creates the object. Its time begins with the first call of <see cref="Renew"/>.</summary>
     /// <param name="expired">Called when the lease was not renewed in time.</param>
-    public KeptLease(long id, EndSignal end, TimeProvider time, Action<KeptLease> expired)
+    public KeptLease(long id, ClientLog log, TimeProvider time, Action<KeptLease> expired)
     {
-        (Id, End, _time) = (id, end, time);
-        _expiry = time.CreateTimer(_ => expired(this), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        // Only its own timers can follow the clock of a test.
+        UrgentTime? urgent = time == TimeProvider.System ? UrgentTime.Shared : null;
+        (Id, _time) = (id, time);
+        _expiry = (urgent ?? time).CreateTimer(_ => expired(this), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        End = new EndSignal(log, urgent, () =>
+        {
+            if (time.GetTimestamp() >= Volatile.Read(ref _trustedUntil))
+            {
+                expired(this);
+            }
+        });
     }
 
     /// <summary>Raised when the stream of renewals has failed. The cluster may be another one afterwards.</summary>
@@ -77,6 +90,7 @@ internal sealed class KeptLease : IDisposable
     public void Renew(TimeSpan ttl)
     {
         (Ttl, RenewedAt, AskedAt) = (ttl < s_longest ? ttl : s_longest, AskedAt ?? RenewedAt, null);
+        Volatile.Write(ref _trustedUntil, RenewedAt + (long)(Ttl.TotalSeconds * TrustedPart * _time.TimestampFrequency));
         TimeSpan left = (Ttl * TrustedPart) - _time.GetElapsedTime(RenewedAt);
         _expiry.Change(left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
@@ -89,6 +103,7 @@ internal sealed class KeptLease : IDisposable
 
     public void Dispose()
     {
+        Volatile.Write(ref _trustedUntil, long.MaxValue);
         _expiry.Dispose();
         _ = _left.CancelAsync();
     }

@@ -41,7 +41,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             ClusterConnection.ThrowIfDisposed(_closing.IsCancellationRequested);
             if (!_leases.TryGetValue(id, out KeptLease? lease))
             {
-                _leases[id] = lease = new KeptLease(id, new EndSignal(connection.Log), _time, Lose)
+                _leases[id] = lease = new KeptLease(id, connection.Log, _time, Lose)
                 {
                     AskedAt = asked,
                     TrustedPart = trustedPart,
@@ -267,7 +267,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>Returns false if the lease was already removed.</summary>
-    private bool Remove(KeptLease lease)
+    private bool Remove(KeptLease lease, bool isLoss = false)
     {
         lock (_lock)
         {
@@ -275,6 +275,12 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             if (_leases.GetValueOrDefault(lease.Id) != lease || !_leases.Remove(lease.Id))
             {
                 return false;
+            }
+
+            // Under the lock, so that each of several threads that notice the expiry sees the signal raised.
+            if (isLoss)
+            {
+                lease.End.Raise(isLoss: true);
             }
         }
 
@@ -285,10 +291,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
     private void Lose(KeptLease lease)
     {
-        if (Remove(lease))
+        if (Remove(lease, isLoss: true))
         {
             ClientTelemetry.LostLeases.Add(1);
-            lease.End.Raise(isLoss: true);
             connection.Log.LeaseLost(lease.Id.ToString("x", CultureInfo.InvariantCulture));
         }
     }

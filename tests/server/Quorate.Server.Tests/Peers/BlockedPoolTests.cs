@@ -35,7 +35,7 @@ public sealed class BlockedPoolTests : IDisposable
             // Wait for the peer streams before blocking the thread pool, because opening a stream needs the pool.
             Await(() => logs.All(log => log.Text.AsSpan().Count("established TCP streaming") >= 8), "all streams");
             Member[] members = [.. servers.Select(server => (Member)server.Member)];
-            await PeerThread.RunAsync("test", () => WithBlockedPool(() => Exercise(members)));
+            await BlockedPool.RunAsync(() => Exercise(members));
         }
         finally
         {
@@ -70,35 +70,6 @@ public sealed class BlockedPoolTests : IDisposable
 
     private static void Await(Func<bool> condition, string what) =>
         Assert.True(SpinWait.SpinUntil(condition, s_patience), $"waited in vain for {what}");
-
-    private static void WithBlockedPool(Action action)
-    {
-        ThreadPool.GetMinThreads(out int least, out _);
-        ThreadPool.GetMaxThreads(out int most, out int ports);
-        var free = new ManualResetEventSlim();
-        try
-        {
-            Assert.True(ThreadPool.SetMaxThreads(least, ports));
-            int blocked = 0, blockers = ThreadPool.ThreadCount + least + 1;
-            for (int count = 0; count < blockers; count++)
-            {
-                ThreadPool.QueueUserWorkItem(_ =>
-                {
-                    Interlocked.Increment(ref blocked);
-                    free.Wait();
-                });
-            }
-
-            Await(() => Volatile.Read(ref blocked) >= least, "the pool to be blocked");
-            action();
-            Assert.True(blocked < blockers, "the pool has had a free thread");
-        }
-        finally
-        {
-            ThreadPool.SetMaxThreads(most, ports);
-            free.Set();
-        }
-    }
 
     private Task<EtcdServer> StartAsync(int index, Place place, string[] urls, RecordedLog log)
     {
