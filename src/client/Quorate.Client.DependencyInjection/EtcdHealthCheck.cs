@@ -20,7 +20,8 @@ public sealed class EtcdHealthCheck(EtcdClient client) : IHealthCheck
                 .ConfigureAwait(false);
             return HealthCheckResult.Healthy($"revision {read.Revision}");
         }
-        catch (EtcdException error) when (error.Code == StatusCode.PermissionDenied)
+        catch (EtcdException error) when (error is { Code: StatusCode.PermissionDenied }
+            or { Kind: EtcdErrorKind.PermissionDenied })
         {
             return HealthCheckResult.Healthy();
         }

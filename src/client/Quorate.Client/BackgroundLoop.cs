@@ -18,6 +18,7 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
     /// <summary>An error that repeats itself is logged once in this time, and otherwise only for debugging.</summary>
     private static readonly TimeSpan s_reminder = TimeSpan.FromMinutes(1);
 
+    private readonly ILogger _logger = logger;
     private TimeSpan _pause = s_shortestPause;
     private long _attemptBegan = time.GetTimestamp();
     private (string Message, long At)? _logged;

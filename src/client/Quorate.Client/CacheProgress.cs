@@ -5,17 +5,18 @@ namespace Quorate.Client;
 
 /// <summary>
 /// Checks the progress reports of a cache's watch. etcd before 3.4.25 and 3.5.8 can report a revision before it has sent the
-/// changes up to it (spec 02 §7.5). With such a member, the cache asks the cluster whether its range has changed.
+/// changes up to it (spec 02 §7.5), and its proxy reports nothing. The cache then asks the cluster whether its range has changed.
 /// </summary>
 internal sealed class CacheProgress(EtcdClient client, KeyRange range, WatchReader reader)
 {
     private bool? _isTrusted;
 
     /// <summary>Returns the highest revision at which the range is known to be as in the view.</summary>
+    /// <param name="reported">The revision of the report; 0 if the stream gets none.</param>
     public async Task<long> ConfirmAsync(CacheView view, long reported, CancellationToken cancellation)
     {
-        _isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false);
-        if (_isTrusted == true)
+        // A report that is not newer than the watch may have been made before it, for the other watches of its stream.
+        if (reported > reader.ConfirmedAt && (_isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false)) == true)
         {
             return reported;
         }

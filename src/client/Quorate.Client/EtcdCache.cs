@@ -1,12 +1,13 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Quorate.Client.Connections;
+using Quorate.Client.Watching;
 
 namespace Quorate.Client;
 
 /// <summary>
-/// A copy of a range that a watch keeps up to date. It survives the loss of members. Whenever its watch was interrupted, it
-/// reads the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one
-/// revision.
+/// A copy of a range that a watch keeps up to date. It recovers from every error. Whenever its watch was interrupted, it reads
+/// the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one revision.
 /// </summary>
 public class EtcdCache : IAsyncDisposable
 {
@@ -22,6 +23,9 @@ public class EtcdCache : IAsyncDisposable
     private readonly Task _following;
     private volatile CacheView? _current;
     private volatile WatchReader? _reader;
+
+    /// <summary>Why the cluster refuses the cache; null if it does not.</summary>
+    private volatile EtcdException? _refusal;
 
     /// <summary>Ends the current watch. Each reading of the range has a new one.</summary>
     private volatile CancellationTokenSource _watching = new();
@@ -42,13 +46,19 @@ public class EtcdCache : IAsyncDisposable
         _following = FollowAsync();
     }
 
-    /// <summary>The latest known state. It may be slightly older than the state of the cluster.</summary>
+    /// <summary>The latest known state. It is slightly behind the cluster, or of any age unless <see cref="IsCurrent"/>.</summary>
     public virtual CacheView Current => _current ?? throw Mocking.NotOverridden(this);
+
+    /// <summary>
+    /// Whether the cache follows the cluster. It is false from the moment at which the client notices an outage or a refusal
+    /// until the cache has read its range again, and after disposal.
+    /// </summary>
+    public virtual bool IsCurrent => Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
 
     private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
-    /// <exception cref="EtcdException">The cache has ended because the user has lost the right to read the range.</exception>
+    /// <exception cref="EtcdException">The cluster refuses the cache at present, for a permission or a limit.</exception>
     public virtual async Task<CacheView> AtLeastAsync(long revision, CancellationToken cancellation = default) =>
         (await WaitAsync(revision, onlyWhile: null, cancellation).ConfigureAwait(false))!;
 
@@ -81,6 +91,7 @@ public class EtcdCache : IAsyncDisposable
     /// Returns the current state, and then a new view after each change. A slow reader may skip views, but always gets the
     /// latest.
     /// </summary>
+    /// <exception cref="EtcdException">The user may no longer read the range.</exception>
     public virtual async IAsyncEnumerable<CacheView> ViewsAsync([EnumeratorCancellation] CancellationToken cancellation = default)
     {
         CacheView? last = null;
@@ -91,6 +102,10 @@ public class EtcdCache : IAsyncDisposable
             if (last is null || !ReferenceEquals(view.Pairs, last.Pairs))
             {
                 yield return last = view;
+            }
+            else if (_refusal is { } refusal && !refusal.Is(ErrorTraits.Shortage))
+            {
+                throw Copy(refusal);
             }
             else
             {
@@ -136,6 +151,11 @@ public class EtcdCache : IAsyncDisposable
                 throw new ObjectDisposedException(nameof(EtcdCache));
             }
 
+            if (_refusal is { } refusal)
+            {
+                throw Copy(refusal);
+            }
+
             // The revision may belong to a change outside the range. Ask the member to report its progress, which includes it.
             if (_reader is { } reader)
             {
@@ -149,44 +169,58 @@ public class EtcdCache : IAsyncDisposable
         }
     }
 
+    /// <summary>Several threads must not throw the same object.</summary>
+    private static EtcdException Copy(EtcdException error) =>
+        new(error.Code, error.Message, error) { Advice = error.Advice, IsTransient = error.IsTransient };
+
     private async Task FollowAsync()
     {
-        try
+        BackgroundLoop loop = Client.CreateLoop($"The cache of {_range}");
+        for (bool isFirst = true, isTooLarge = false; !_closing.IsCancellationRequested; isFirst = false)
         {
-            while (true)
+            try
             {
-                await WatchAsync().ConfigureAwait(false);
-                Interrupt();
-                Client.Connection.Log.CacheReadAnew(Current.Revision);
-                CacheView listed = Current.ReplacedBy(await ListAgainAsync().ConfigureAwait(false));
-                lock (_lock)
-                {
-                    _current = listed;
-                    _watching = new CancellationTokenSource();
-                    Volatile.Write(ref _interruptedAt, Never);
-                }
-
-                Update(listed);
+                await (isFirst ? Task.CompletedTask : ReloadAsync()).ConfigureAwait(false);
+                await WatchAsync(isAlone: isTooLarge).ConfigureAwait(false);
+                Interrupt(refusal: null);
             }
-        }
-        catch (OperationCanceledException) when (_closing.IsCancellationRequested)
-        {
-            // The cache was disposed.
-        }
-        catch (Exception error) when (error is not ObjectDisposedException)
-        {
-            Client.Connection.Log.CacheEnded(Current.Revision, error.Message);
-            throw;
+            catch (OperationCanceledException) when (_closing.IsCancellationRequested)
+            {
+                // The cache was disposed.
+            }
+            catch (Exception error) when (!Client.Connection.Endpoints.IsDisposed)
+            {
+                isTooLarge |= error is EtcdException etcd && etcd.Is(ErrorTraits.TooLarge);
+                Interrupt(_refusal);
+                await loop.BackOffAsync(error, _closing.Token).ConfigureAwait(false);
+            }
         }
     }
 
+    private async Task ReloadAsync()
+    {
+        Client.Connection.Log.CacheReadAnew(Current.Revision);
+        CacheView listed = Current.ReplacedBy(await ListAgainAsync().ConfigureAwait(false));
+        lock (_lock)
+        {
+            (_current, _refusal, _watching) = (listed, null, new CancellationTokenSource());
+            Volatile.Write(ref _interruptedAt, Never);
+        }
+
+        Update(listed);
+    }
+
     /// <summary>Applies changes until the range has to be read again.</summary>
-    private async Task WatchAsync()
+    /// <param name="isAlone">Whether to share no stream, because the changes of a revision were too large for one.</param>
+    private async Task WatchAsync(bool isAlone)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _watching.Token);
-        WatchOptions options = new() { StartRevision = Current.Revision + 1 };
+
+        // While a watch waits for its first revision, etcd reports no progress to the others. So it repeats the known one.
+        WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
+            Lane = isAlone ? WatchLane.CreatePrivate() : WatchLane.Caches,
             EndsAfterInterruption = true,
             Interrupted = Interrupt,
         };
@@ -197,7 +231,7 @@ public class EtcdCache : IAsyncDisposable
             while (true)
             {
                 WatchBatch batch = await EtcdClient.ReadAsync(reader).ConfigureAwait(false);
-                if (batch.Events.Count == 0 && batch.Revision > Current.Revision)
+                if (batch.Events.Count == 0 && (batch.Revision == 0 || batch.Revision > Current.Revision))
                 {
                     long confirmed = await progress.ConfirmAsync(Current, batch.Revision, ending.Token).ConfigureAwait(false);
                     batch = new WatchBatch(confirmed, []);
@@ -219,7 +253,12 @@ public class EtcdCache : IAsyncDisposable
         }
     }
 
-    private void Interrupt() => Interlocked.CompareExchange(ref _interruptedAt, Client.Connection.RevisionReports, Never);
+    private void Interrupt(EtcdException? refusal)
+    {
+        Interlocked.CompareExchange(ref _interruptedAt, Client.Connection.RevisionReports, Never);
+        _refusal = refusal;
+        Update(Current);
+    }
 
     /// <summary>Makes the cache read its range again, unless it has done so since it started this watch.</summary>
     private void Abandon(CancellationTokenSource watching)
@@ -249,6 +288,11 @@ public class EtcdCache : IAsyncDisposable
                 || error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
             {
                 await Task.Delay(s_pause, Client.Options.TimeProvider, _closing.Token).ConfigureAwait(false);
+            }
+            catch (EtcdException error)
+            {
+                _refusal = error;
+                throw;
             }
         }
     }

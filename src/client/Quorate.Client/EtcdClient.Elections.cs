@@ -144,7 +144,7 @@ public partial class EtcdClient
         StatusCode.PermissionDenied or StatusCode.Unavailable => true,
         StatusCode.InvalidArgument => error.Kind != EtcdErrorKind.AuthOldRevision,
         StatusCode.Unauthenticated => Options.User is null,
-        _ => error.Kind == EtcdErrorKind.LeaseTtlTooLarge,
+        _ => error.Kind is EtcdErrorKind.LeaseTtlTooLarge or EtcdErrorKind.PermissionDenied,
     };
 
     /// <param name="isAgain">

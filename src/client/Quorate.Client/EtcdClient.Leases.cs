@@ -139,8 +139,7 @@ public partial class EtcdClient
             }
             catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
                 && Connection.HasAttemptsLeft(error, attempt, deadline)
-                && (error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error)
-                    || CallFailure.LostConnection(error)))
+                && error.Is(ErrorTraits.Retryable))
             {
                 // A lease can be renewed twice without harm, so the request is repeated at the next member.
                 endpoint?.Degrade(CallFailure.Reason(error));

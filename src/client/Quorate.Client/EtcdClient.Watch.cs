@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -13,8 +14,8 @@ public partial class EtcdClient
 
     /// <summary>
     /// Returns the changes of a key or a range until it is cancelled. If the connection is lost or the member has no leader, the
-    /// watch continues at another member, without repeating or skipping a change. Each watch has its own stream, so a slow reader
-    /// does not delay other watches.
+    /// watch continues at another member, without repeating or skipping a change. Watches share streams, but a slow reader
+    /// does not delay the others.
     /// </summary>
     /// <exception cref="EtcdCompactedException">
     /// Thrown while reading: changes that the watch has not received yet were compacted, or the cluster was restored.
@@ -86,9 +87,9 @@ public partial class EtcdClient
     {
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
-            KeepsRevision = true,
+            Lane = follows ? WatchLane.Locks : WatchLane.Watches,
             StartLimit = follows ? null : StartLimit,
-            History = follows ? null : new WatchHistory(this, range),
+            Continuity = follows ? null : new WatchContinuity(this, range),
             EndsAfterInterruption = follows,
         };
         while (true)
@@ -139,9 +140,7 @@ public partial class EtcdClient
             RangeEnd = range.End,
             StartRevision = options.StartRevision,
             PrevKv = options.WithPrevious,
-
-            // Without progress reports, a watch of a quiet range would resume from an old revision, which may be compacted.
-            ProgressNotify = true,
+            ProgressNotify = options.WithProgress,
         };
         if (options.DeletesOnly)
         {
@@ -160,7 +159,7 @@ public partial class EtcdClient
     /// Parses the reason for which a member cancelled a watch, such as "rpc error: code = PermissionDenied desc = etcdserver:
     /// permission denied" (spec 02 §7.1).
     /// </summary>
-    private static EtcdException Refusal(string reason)
+    internal static EtcdException Refusal(string reason)
     {
         int text = reason.IndexOf(RefusalText, StringComparison.Ordinal);
         return text > 0 && reason.StartsWith(RefusalStart, StringComparison.Ordinal)

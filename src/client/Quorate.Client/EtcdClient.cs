@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Client.Leasing;
 using Quorate.Client.Namespacing;
+using Quorate.Client.Watching;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Client;
@@ -14,8 +15,13 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
 {
     private readonly KeyNamespace? _namespace;
     private readonly LeasingConnection? _connection;
+    private readonly WatchStreams? _watches;
 
-    public EtcdClient(EtcdClientOptions options) => _connection = new LeasingConnection(options);
+    public EtcdClient(EtcdClientOptions options)
+    {
+        _connection = new LeasingConnection(options);
+        _watches = new WatchStreams(_connection);
+    }
 
     /// <param name="endpoints">
     /// The client URLs of members, or one connection string (see <see cref="EtcdClientOptions.Parse"/>).
@@ -31,18 +37,21 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     {
     }
 
-    private EtcdClient(LeasingConnection connection, KeyNamespace keys) => (_connection, _namespace) = (connection, keys);
+    private EtcdClient(EtcdClient outer, KeyNamespace keys) =>
+        (_connection, _watches, _namespace) = (outer.Connection, outer.Watches, keys);
 
     /// <summary>The options of the client, with the defaults filled in.</summary>
     public virtual EtcdClientOptions Options => Connection.Options;
 
     internal LeasingConnection Connection => _connection ?? throw Mocking.NotOverridden(this);
 
+    internal WatchStreams Watches => _watches ?? throw Mocking.NotOverridden(this);
+
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and
     /// removes it from the answers. It shares the connections of this client, and does not have to be disposed.
     /// </summary>
-    public virtual EtcdClient InNamespace(EtcdBytes prefix) => new(Connection,
+    public virtual EtcdClient InNamespace(EtcdBytes prefix) => new(this,
         new KeyNamespace(_namespace is { } outer ? Google.Protobuf.UnsafeByteOperations.UnsafeWrap(
             (byte[])[.. outer.Prefix.Span, .. prefix.Wire.Span]) : prefix.Wire));
 
@@ -78,6 +87,9 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     internal EtcdBytes FullKey(EtcdBytes key) =>
         _namespace is null ? key : (byte[])[.. _namespace.Prefix.Span, .. key.Wire.Span];
 
+    /// <summary>Returns an invoker that converts keys to and from the namespace.</summary>
+    internal CallInvoker WithNamespace(CallInvoker calls) => NamespaceInterceptor.Apply(_namespace, calls);
+
     /// <summary>Opens a stream at the next member.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> call, CancellationToken cancellation,
         Metadata? headers = null) =>
@@ -85,8 +97,7 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
 
     internal Task<(T Stream, Endpoint Endpoint)> OpenAtAsync<T>(Func<CallInvoker, CallOptions, T> call,
         CancellationToken cancellation, Metadata? headers = null, TimeSpan? limit = null) =>
-        Connection.OpenAsync((calls, options) => call(NamespaceInterceptor.Apply(_namespace, calls), options), cancellation,
-            headers, limit);
+        Connection.OpenAsync((calls, options) => call(WithNamespace(calls), options), cancellation, headers, limit);
 
     /// <summary>Makes a call without allocating a function for it.</summary>
     /// <inheritdoc cref="ClusterConnection.CallAsync"/>

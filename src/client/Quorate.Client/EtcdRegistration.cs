@@ -1,4 +1,4 @@
-using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Client.Leasing;
 
 namespace Quorate.Client;
@@ -151,7 +151,7 @@ public class EtcdRegistration : IAsyncDisposable
             await key.PutAsync(_value, _ => ++conflicts < MostConflicts, read: null, cancellation).ConfigureAwait(false);
             _isWriteOnly = false;
         }
-        catch (EtcdException error) when (error.Code == StatusCode.PermissionDenied)
+        catch (EtcdException error) when (error.Is(ErrorTraits.Denied))
         {
             await Client.PutAsync(Key, _value, key.Session.LeaseId, cancellation).ConfigureAwait(false);
             _isWriteOnly = true;

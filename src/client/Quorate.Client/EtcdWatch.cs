@@ -1,3 +1,5 @@
+using Quorate.Client.Watching;
+
 namespace Quorate.Client;
 
 /// <summary>
@@ -21,8 +23,8 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         (Present, _withProgress) = (present, options.WithProgress);
         _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token)
         {
-            KeepsRevision = true,
-            History = new WatchHistory(client, range),
+            Lane = WatchLane.Watches,
+            Continuity = new WatchContinuity(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,
         };

@@ -41,26 +41,30 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     /// <param name="mayReplace">Decides whether to replace a key that changed. Its argument is null if there is no key.</param>
     /// <param name="read">A read to do in the same transaction; null for none.</param>
     /// <returns>The result of the transaction, with the read in second place; null if the key was not to be replaced.</returns>
-    public async Task<TransactionResult?> PutAsync(EtcdBytes value, Func<EtcdPair?, bool> mayReplace, Operation? read,
+    public async Task<TxnResponse?> PutAsync(EtcdBytes value, Func<EtcdPair?, bool> mayReplace, RangeRequest? read,
         CancellationToken cancellation)
     {
-        Operation[] reads = read is null ? [] : [read];
+        RequestOp[] reads = read is null ? [] : [new() { RequestRange = read }];
         await _writing.WaitAsync(cancellation).ConfigureAwait(false);
         try
         {
             (long modified, long created) = (_modRevision, CreateRevision);
             for (int conflicts = 0; conflicts < MostConflicts; conflicts++)
             {
-                EtcdTransaction put = new EtcdTransaction().If(Condition.ModRevision(key, Comparison.Equal, modified))
-                    .Then([Operation.Put(key, value, session.LeaseId), .. reads]).Else([Operation.Get(key), .. reads]);
-                TransactionResult result = await CommitAsync(put, creates: modified == 0, cancellation).ConfigureAwait(false);
+                var put = new TxnRequest
+                {
+                    Compare = { Condition.ModRevision(key, Comparison.Equal, modified).Wire },
+                    Success = { Operation.Put(key, value, session.LeaseId).Wire, reads },
+                    Failure = { new RequestOp { RequestRange = new() { Key = key.Wire } }, reads },
+                };
+                TxnResponse result = await CommitAsync(put, creates: modified == 0, cancellation).ConfigureAwait(false);
                 if (result.Succeeded)
                 {
-                    (_modRevision, CreateRevision) = (result.Revision, modified == 0 ? result.Revision : created);
+                    (_modRevision, CreateRevision) = (result.Header.Revision, modified == 0 ? result.Header.Revision : created);
                     return result;
                 }
 
-                EtcdPair? present = result.Results[0].Pairs is [var pair] ? pair : null;
+                EtcdPair? present = result.Responses[0].ResponseRange.Kvs is [var pair] ? EtcdClient.Pair(pair) : null;
                 if (!mayReplace(present))
                 {
                     return null;
@@ -101,8 +105,11 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
             created = present.CreateRevision;
         }
 
-        EtcdTransaction delete = new EtcdTransaction().If(Condition.CreateRevision(key, Comparison.Equal, created))
-            .Then(Operation.Delete(key));
+        var delete = new TxnRequest
+        {
+            Compare = { Condition.CreateRevision(key, Comparison.Equal, created).Wire },
+            Success = { Operation.Delete(key).Wire },
+        };
         await CommitAsync(delete, creates: false, cancellation).ConfigureAwait(false);
     }
 
@@ -164,19 +171,19 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     }
 
     /// <param name="creates">The transaction creates the key if it does not exist.</param>
-    private async Task<TransactionResult> CommitAsync(EtcdTransaction transaction, bool creates, CancellationToken cancellation)
+    private async Task<TxnResponse> CommitAsync(TxnRequest transaction, bool creates, CancellationToken cancellation)
     {
         List<Task> attempts = [];
         try
         {
-            TxnResponse response = await Client.CallAsync(transaction.ToRequest(), (calls, options, request) =>
+            TxnResponse response = await Client.CallAsync(transaction, (calls, options, request) =>
             {
                 AsyncUnaryCall<TxnResponse> call = EtcdClient.StartTxn(calls, options, request);
                 attempts.Add(call.ResponseAsync);
                 return call;
             }, isRead: true, cancellation).ConfigureAwait(false);
             Client.Connection.Advance(response.Header.Revision);
-            return EtcdClient.ToResult(response);
+            return response;
         }
         finally
         {
@@ -186,10 +193,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     }
 
     private static bool WasRefused(Task attempt) =>
-        attempt.Exception?.InnerException is RpcException error && CallFailure.HadNoEffect(error);
+        attempt.Exception?.InnerException is RpcException error && error.Is(ErrorTraits.Refused);
 
-    /// <summary>Whether a request can have no later effect. A write that ends with a lack of space may be done.</summary>
-    private static bool IsSettled(Task attempt) => attempt.IsCompletedSuccessfully || WasRefused(attempt)
-        || (attempt.Exception?.InnerException is RpcException error
-            && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoSpace);
+    private static bool IsSettled(Task attempt) => attempt.IsCompletedSuccessfully
+        || (attempt.Exception?.InnerException is RpcException error && error.Is(ErrorTraits.Settled));
 }

@@ -1,4 +1,4 @@
-using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Client.Leasing;
 using Quorate.Protocol;
 
@@ -213,7 +213,7 @@ internal sealed class LockQueueEntry
         catch (Exception error) when (error is EtcdException or ObjectDisposedException or OperationCanceledException)
         {
             // A put that the cluster has refused for this reason has left nothing behind.
-            return key.CreateRevision == 0 && error is EtcdException { Code: StatusCode.PermissionDenied };
+            return key.CreateRevision == 0 && error is EtcdException refusal && refusal.Is(ErrorTraits.Denied);
         }
     }
 
@@ -234,10 +234,11 @@ internal sealed class LockQueueEntry
         }
 
         string usualKey = await FindInheritedKeyAsync(stop.Token).ConfigureAwait(false) ?? Key;
-        TransactionResult put = await PutAsync(usualKey, value).ConfigureAwait(false);
-        (Revision, AcquiredAt) = (_key!.CreateRevision, put.Revision);
+        TxnResponse put = await PutAsync(usualKey, value).ConfigureAwait(false);
+        (Revision, AcquiredAt) = (_key!.CreateRevision, put.Header.Revision);
         _watchTimer = Client.Options.TimeProvider.CreateTimer(_ => Watch(), null, s_watchDelay, Timeout.InfiniteTimeSpan);
-        bool isHeld = put.Results[1].Count <= _queue.MaxHolders || await WaitAsync(_key, wait, stop.Token).ConfigureAwait(false);
+        bool isHeld = put.Responses[1].ResponseRange.Count <= _queue.MaxHolders
+            || await WaitAsync(_key, wait, stop.Token).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
         _end.Token.ThrowIfCancellationRequested();
         return isHeld;
@@ -247,16 +248,15 @@ internal sealed class LockQueueEntry
     /// Puts the key and counts the keys of the queue, so one call is enough to get a free lock. The caller cannot cancel it,
     /// because its answer tells whether there is a key to delete.
     /// </summary>
-    private async Task<TransactionResult> PutAsync(string usualKey, EtcdBytes value)
+    private async Task<TxnResponse> PutAsync(string usualKey, EtcdBytes value)
     {
-        Operation count = Operation.Get(_queue.Range);
-        count.Wire.RequestRange.CountOnly = true;
+        var count = new RangeRequest { Key = _queue.Range.Key, RangeEnd = _queue.Range.End, CountOnly = true };
         while (true)
         {
             (Key, _lastCreated) = _session.UnusedKeys.Take(usualKey);
             _key = new LeasedKey(_session, Key);
-            TransactionResult put = (await _key.PutAsync(value, _ => true, count, _end.Token).ConfigureAwait(false))!;
-            if (_key.CreateRevision > _lastCreated || _key.CreateRevision == put.Revision)
+            TxnResponse put = (await _key.PutAsync(value, _ => true, count, _end.Token).ConfigureAwait(false))!;
+            if (_key.CreateRevision > _lastCreated || _key.CreateRevision == put.Header.Revision)
             {
                 return put;
             }

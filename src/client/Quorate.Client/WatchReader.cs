@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Metadata = Grpc.Core.Metadata;
 
@@ -7,35 +8,31 @@ namespace Quorate.Client;
 
 /// <summary>
 /// Reads one watch over any number of connections. It remembers the last revision that it has received. If a stream ends or the
-/// member loses its leader, it opens a stream at another member and continues with the next revision. So no change is repeated or
-/// skipped.
+/// member loses its leader, it continues at another member with the next revision. So no change is repeated or skipped.
 /// </summary>
 internal sealed class WatchReader : IDisposable
 {
     private const int MostTokens = 3;
 
-    /// <summary>The watch id in the answer to a progress request, which concerns all watches of the stream.</summary>
-    private const long RequestedProgress = -1;
-
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_progressPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_longestPauseInShortage = TimeSpan.FromSeconds(5);
 
     private readonly EtcdClient _client;
     private readonly long _createdAt;
-    private readonly ITimer? _progressTimer;
     private readonly WatchCreateRequest _wanted;
     private readonly CancellationToken _cancellation;
     private readonly Metadata _headers;
     private readonly SemaphoreSlim _writing = new(1, 1);
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _stream;
-    private Endpoint? _endpoint;
+    private WatchSubscription? _subscription;
+    private WatchRoute? _route;
     private long _next;
-    private long _reported;
     private int _failures;
+    private int _refusals;
     private int _tokens;
     private int _isDisposed;
     private bool _isStarted;
-    private bool _isBusy;
 
     /// <param name="headers">Additional headers for the member; null for none.</param>
     public WatchReader(EtcdClient client, WatchCreateRequest wanted, CancellationToken cancellation, Metadata? headers = null)
@@ -56,15 +53,10 @@ internal sealed class WatchReader : IDisposable
     public bool ReportsCreation { get; set; }
 
     /// <summary>
-    /// Whether to ask the member for its progress while nothing changes. Otherwise, a watch without recent changes would resume
-    /// at an old revision, and fail if that revision was compacted.
+    /// The lane whose streams the watch shares. Null gives it a plain stream, which reads nothing ahead, sends nothing by itself
+    /// and passes refusals on. That is for proxies and tools.
     /// </summary>
-    public bool KeepsRevision
-    {
-        get => _progressTimer is not null;
-        init => _progressTimer = value ? _client.Options.TimeProvider.CreateTimer(_ =>
-            RequestProgressIfQuiet(), null, s_progressPause, s_progressPause) : null;
-    }
+    public WatchLane? Lane { get; init; }
 
     /// <summary>The time limit for the start of the watch; null for no limit.</summary>
     public TimeSpan? StartLimit { get; init; }
@@ -73,7 +65,7 @@ internal sealed class WatchReader : IDisposable
     public bool NeedsLeader { get; init; }
 
     /// <summary>Compares the cluster with what the watch has seen when it resumes; null to resume without a check.</summary>
-    public WatchHistory? History { get; init; }
+    public WatchContinuity? Continuity { get; init; }
 
     /// <summary>
     /// Whether the watch ends as compacted when a member is reached again after an interruption. It is for callers that then read
@@ -87,14 +79,23 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool NeverResumes { get; init; }
 
-    /// <summary>Called when the stream has failed, before the reader opens another one.</summary>
-    public Action? Interrupted { get; init; }
+    /// <summary>Called before the watch resumes: with the refusal if members have no room for it, and otherwise with null.</summary>
+    public Action<EtcdException?>? Interrupted { get; init; }
 
     /// <summary>Whether a stream has failed since the reader was created.</summary>
     public bool WasInterrupted { get; private set; }
 
     /// <summary>The endpoint of the current stream.</summary>
-    public Endpoint? Endpoint => _endpoint;
+    public Endpoint? Endpoint => _route?.Endpoint;
+
+    /// <summary>The member's revision when it last confirmed the watch.</summary>
+    public long ConfirmedAt { get; private set; }
+
+    private ClusterConnection Cluster => _client.Connection;
+
+    private bool MayReopen => !(NeverResumes && _isStarted);
+
+    private TimeSpan? StartTimeLeft => _isStarted ? null : StartLimit - _client.Options.TimeProvider.GetElapsedTime(_createdAt);
 
     /// <summary>
     /// Waits for the next answer, and for a member if none can be reached. After an answer that cancels the watch, there are no
@@ -108,79 +109,37 @@ internal sealed class WatchReader : IDisposable
         while (true)
         {
             _cancellation.ThrowIfCancellationRequested();
-            string failure;
             Exception? cause = null;
             try
             {
                 AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = _stream ?? await OpenAsync().ConfigureAwait(false);
-                if (!await MoveNextAsync(stream).ConfigureAwait(false))
+                if (await MoveNextAsync(stream).ConfigureAwait(false))
                 {
-                    failure = "the stream ended";
+                    if (await HandleAsync(stream.ResponseStream.Current).ConfigureAwait(false) is { } response)
+                    {
+                        return response;
+                    }
+
+                    continue;
                 }
-                else if (await HasMissedNothingAsync(stream.ResponseStream.Current).ConfigureAwait(false))
+
+                if (_subscription?.NextLane is { } lane && !_route!.Connection.IsRetired)
                 {
+                    // The same connection leads to the same process, so this is no interruption.
                     Close();
-                    continue;
-                }
-                else if (MayReopen && IsRefusedForToken(stream.ResponseStream.Current))
-                {
-                    Close();
-                    continue;
-                }
-                else if (await FindBreakAsync(stream.ResponseStream.Current).ConfigureAwait(false) is { } end)
-                {
-                    return end;
-                }
-                else if (IsToBeReturned(stream.ResponseStream.Current))
-                {
-                    return stream.ResponseStream.Current;
-                }
-                else
-                {
+                    await OpenAsync(_route, lane).ConfigureAwait(false);
                     continue;
                 }
             }
-            catch (RpcException error)
+            catch (Exception error) when (error is RpcException or TimeoutException
+                || (error is EtcdException etcd && (etcd.IsTransient || etcd.Is(ErrorTraits.Resumable))))
             {
-                _cancellation.ThrowIfCancellationRequested();
-                (failure, cause) = (CallFailure.Reason(error), error);
-                bool isStale = ClusterConnection.IsStale(error.Status.Detail) && _tokens++ < MostTokens
-                    && _client.Connection.TryReauthenticate(error.Status.Detail);
-                bool hasOthers = CallFailure.WasTurnedAway(error) && _client.Connection.Endpoints.Count > 1;
-                if (!isStale && (!(MayResume(error.StatusCode) || CallFailure.LostConnection(error) || hasOthers)
-                    || (NeedsLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)))
-                {
-                    throw CallFailure.Translate(error);
-                }
-
-                if (!_isStarted && StartLimit is not null && _failures >= _client.Connection.Endpoints.Count - 1
-                    && CallFailure.Explain(error, isRead: true) is { IsTransient: false } permanent)
-                {
-                    // No member accepts the connection, for example because of a certificate. Waiting would not change that.
-                    throw permanent;
-                }
-            }
-            catch (EtcdException error) when (MayResume(error.Code) || error.IsTransient)
-            {
-                // No member could be reached to request a token, or to check the history.
-                (failure, cause) = (error.Message, error);
-            }
-            catch (TimeoutException error)
-            {
-                (failure, cause) = (error.Message, error);
+                // An EtcdException means that no member could be reached to request a token, or to check the continuity.
+                cause = error;
             }
 
-            if (!MayReopen)
-            {
-                throw new EtcdException(StatusCode.Unavailable, $"the watch was interrupted: {failure}", cause);
-            }
-
-            if (!_isStarted && StartTimeLeft <= TimeSpan.Zero)
-            {
-                throw new EtcdException(StatusCode.Unavailable, $"the watch could not be started: {failure}", cause);
-            }
-
-            await ReconnectAsync(failure).ConfigureAwait(false);
+            _cancellation.ThrowIfCancellationRequested();
+            await RecoverAsync(cause).ConfigureAwait(false);
         }
     }
 
@@ -210,98 +169,38 @@ internal sealed class WatchReader : IDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
-            _progressTimer?.Dispose();
-            Close();
+            _stream?.Dispose();
             ClientTelemetry.Watches.Add(-1);
         }
     }
 
-    private bool MayReopen => !(NeverResumes && _isStarted);
-
-    private TimeSpan? StartTimeLeft => StartLimit - _client.Options.TimeProvider.GetElapsedTime(_createdAt);
-
-    /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
-    private Task<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
-    {
-        // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
-        Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
-        return _isStarted || next.IsCompleted || StartTimeLeft is not { } left ? next : LimitAsync(next, left);
-    }
-
-    private async Task<bool> LimitAsync(Task<bool> next, TimeSpan left)
-    {
-        try
-        {
-            return await next.WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _client.Options.TimeProvider)
-                .ConfigureAwait(false);
-        }
-        catch (TimeoutException)
-        {
-            _ = next.ContinueWith(static ended => ended.Exception, CancellationToken.None,
-                TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-            throw new TimeoutException("the member does not respond");
-        }
-    }
-
-    /// <summary>Checks whether a watch that was refused because of a compaction can continue after it.</summary>
-    private async Task<bool> HasMissedNothingAsync(WatchResponse response)
-    {
-        if (History is null || !response.Canceled || response.CompactRevision == 0 || _next == 0)
-        {
-            return false;
-        }
-
-        long? next = await History.SkipCompactionAsync(_next, response.CompactRevision, _cancellation).ConfigureAwait(false);
-        _next = next ?? _next;
-        return next is not null;
-    }
-
-    /// <summary>
-    /// When a member confirms the watch, checks whether it may continue. If not, returns an answer that ends it as compacted.
-    /// </summary>
-    private async Task<WatchResponse?> FindBreakAsync(WatchResponse response)
-    {
-        if (!response.Created || response.Canceled)
-        {
-            return null;
-        }
-
-        bool ends = (EndsAfterInterruption && WasInterrupted)
-            || (History is not null && await History.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false));
-        if (!ends)
-        {
-            return null;
-        }
-
-        _endpoint?.Succeeded();
-        return new WatchResponse { Header = response.Header, Canceled = true, CancelReason = EtcdErrors.Compacted.Message };
-    }
-
-    private void RequestProgressIfQuiet()
-    {
-        // Either further changes or the report must arrive. HTTP/2's pings take twice as long to find a hung member.
-        _ = _endpoint?.ExpectResponseAsync();
-        if (!_isBusy && _isStarted && _stream is not null)
-        {
-            _ = RequestProgressAsync();
-        }
-
-        _isBusy = false;
-    }
-
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync()
+    {
+        _route = null;
+        if (WasInterrupted && Lane is not null && StartTimeLeft is null)
+        {
+            await _client.Watches.AwaitTurnAsync(_cancellation).ConfigureAwait(false);
+        }
+
+        (Endpoint endpoint, CallOptions options) =
+            await Cluster.PrepareStreamAsync(_headers, StartTimeLeft, _cancellation).ConfigureAwait(false);
+        _route = new WatchRoute(endpoint, endpoint.Connection, options);
+        return await OpenAsync(_route, Lane).ConfigureAwait(false);
+    }
+
+    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route, WatchLane? lane)
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
+        _subscription = lane is null ? null : new WatchSubscription(_client.Watches, route, lane, _failures);
+        CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 
-        (AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream, _endpoint) = await _client
-            .OpenAtAsync((calls, callOptions) => new Watch.WatchClient(calls).Watch(callOptions), _cancellation, _headers,
-                _isStarted ? null : StartTimeLeft)
-            .ConfigureAwait(false);
+        // The headers are copied, because interceptors may add to them.
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream =
+            new Watch.WatchClient(_client.WithNamespace(calls)).Watch(route.Options.WithHeaders([.. route.Options.Headers!]));
         try
         {
-            await stream.SendAsync(new WatchRequest { CreateRequest = request }, _cancellation)
-                .ConfigureAwait(false);
+            await stream.SendAsync(new WatchRequest { CreateRequest = request }, _cancellation).ConfigureAwait(false);
             return _stream = stream;
         }
         catch
@@ -311,73 +210,221 @@ internal sealed class WatchReader : IDisposable
         }
     }
 
-    /// <summary>
-    /// Returns true if the watch was refused because of an expired token, and the client can get a new one. The refusal comes as
-    /// an answer, because the stream can have other watches (spec 02 §7.1).
-    /// </summary>
-    private bool IsRefusedForToken(WatchResponse response) =>
-        response is { Canceled: true, CancelReason.Length: > 0 } && ClusterConnection.IsStale(response.CancelReason)
-        && _tokens++ < MostTokens && _client.Connection.TryReauthenticate(response.CancelReason);
-
-    private bool IsToBeReturned(WatchResponse response)
+    /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
+    private Task<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
     {
-        _isStarted = true;
+        // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
+        Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
+        return next.IsCompleted || StartTimeLeft is not { } left ? next : LimitAsync(next, left);
+    }
+
+    private async Task<bool> LimitAsync(Task<bool> next, TimeSpan left)
+    {
+        do
+        {
+            await ((Task)next).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _client.Options.TimeProvider)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            left = Endpoint.Patience;
+        }
+        while (!next.IsCompleted && _subscription?.Stream is { IsCreating: true });
+
+        if (next.IsCompleted)
+        {
+            return await next.ConfigureAwait(false);
+        }
+
+        _ = next.ContinueWith(static ended => ended.Exception, CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        throw new TimeoutException("the member does not respond");
+    }
+
+    /// <summary>Returns what the caller gets for a response; null for nothing.</summary>
+    private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
+    {
         if (response.Canceled)
         {
-            return true;
+            return await TryContinueAsync(response).ConfigureAwait(false) ? null : response;
         }
 
-        (_failures, _tokens) = (0, 0);
-        _endpoint?.Succeeded();
-        History?.Record(response);
-        if (response.Created)
+        bool isBroken = response.Created && ((EndsAfterInterruption && WasInterrupted)
+            || (Continuity is not null && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
+
+        // A report without a revision comes from the shared stream, and not from the member.
+        if (response.Header.Revision > 0)
         {
-            // The watch receives the changes after this revision. Remember it now, because the stream may end before the first
-            // event.
-            _next = _next == 0 ? response.Header.Revision + 1 : _next;
-            bool isFirst = ReportsCreation;
-            ReportsCreation = false;
-            return isFirst;
+            Endpoint?.Succeeded();
         }
 
-        if (KeepsRevision && response.WatchId == RequestedProgress)
+        if (isBroken)
         {
-            // Some versions of etcd report a revision before they send its changes. So the revision is used only after the next
-            // report.
-            _next = Math.Max(_next, _reported + 1);
-            _reported = response.Header.Revision;
-            return false;
+            return new WatchResponse { Header = response.Header, Canceled = true, CancelReason = EtcdErrors.Compacted.Message };
         }
 
+        (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
+        if (!response.Created)
+        {
+            // A shared stream decides itself which of its progress reports hold.
+            if (Lane is null || response.WatchId != SharedWatchStream.AllWatches)
+            {
+                Advance(response);
+            }
+
+            return response;
+        }
+
+        // The watch receives the changes after this revision. Remember it now, because the stream may end before the first event.
+        ConfirmedAt = response.Header.Revision;
+        _next = _next == 0 ? ConfirmedAt + 1 : _next;
+        Continuity?.Record(response);
+        bool isFirst = ReportsCreation;
+        ReportsCreation = false;
+        return isFirst ? response : null;
+    }
+
+    private void Advance(WatchResponse response)
+    {
         // Ignore an older revision. It can come from a member that is behind, after the watch was resumed.
-        _isBusy = response.Events.Count > 0;
         _next = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision + 1
             : Math.Max(_next, response.Header.Revision + 1);
+        Continuity?.Record(response);
+    }
+
+    /// <summary>Prepares to reopen a watch that a member has refused or cancelled. Returns false if that cannot help.</summary>
+    private async Task<bool> TryContinueAsync(WatchResponse end)
+    {
+        if (end.CompactRevision != 0)
+        {
+            long? next = Continuity is null || _next == 0 ? null
+                : await Continuity.SkipCompactionAsync(_next, end.CompactRevision, _cancellation).ConfigureAwait(false);
+            if (next is not null)
+            {
+                Close();
+                _next = next.Value;
+            }
+
+            return next is not null;
+        }
+
+        if (!MayReopen || !TryReauthenticate(end.CancelReason))
+        {
+            return await TryOutlastAsync(EtcdClient.Refusal(end.CancelReason)).ConfigureAwait(false);
+        }
+
+        CloseRefused();
         return true;
     }
 
-    private async Task ReconnectAsync(string failure)
+    private bool TryReauthenticate(string error) =>
+        ClusterConnection.IsStale(error) && _tokens++ < MostTokens && Cluster.TryReauthenticate(error, _route?.Token);
+
+    /// <summary>
+    /// Handles a refusal for lack of room. The watch tries the other members. If they refuse too, it waits for room, unless a
+    /// user is waiting for its start.
+    /// </summary>
+    private async Task<bool> TryOutlastAsync(EtcdException refusal)
+    {
+        if (Lane is null || !refusal.Is(ErrorTraits.Shortage))
+        {
+            return false;
+        }
+
+        Cluster.Endpoints.Skip();
+        if (++_refusals % Cluster.Endpoints.Count != 0)
+        {
+            CloseRefused();
+            return true;
+        }
+
+        if (!_isStarted && !EndsAfterInterruption)
+        {
+            return false;
+        }
+
+        if (_refusals == Cluster.Endpoints.Count)
+        {
+            Cluster.Log.WatchRefused(refusal.Message);
+        }
+
+        Interrupt(refusal);
+        await PauseAsync(s_longestPauseInShortage).ConfigureAwait(false);
+        return true;
+    }
+
+    /// <summary>Prepares to resume after a stream has failed, or throws.</summary>
+    /// <param name="cause">Null if the stream has ended without an error.</param>
+    private async Task RecoverAsync(Exception? cause)
+    {
+        string failure = cause is RpcException ? CallFailure.Reason(cause) : cause?.Message ?? "the stream ended";
+        if (cause is RpcException error)
+        {
+            if (!TryReauthenticate(error.Status.Detail) && !MayResume(error))
+            {
+                EtcdException refusal = CallFailure.Translate(error);
+                if (await TryOutlastAsync(refusal).ConfigureAwait(false))
+                {
+                    return;
+                }
+
+                throw refusal;
+            }
+
+            if (StartTimeLeft is not null && _failures >= Cluster.Endpoints.Count - 1
+                && CallFailure.Explain(error, isRead: true) is { IsTransient: false } permanent)
+            {
+                // No member accepts the connection, for example because of a certificate. Waiting would not change that.
+                throw permanent;
+            }
+        }
+
+        if (!MayReopen || StartTimeLeft <= TimeSpan.Zero)
+        {
+            throw new EtcdException(StatusCode.Unavailable,
+                $"the watch {(_isStarted ? "was interrupted" : "could not be started")}: {failure}", cause);
+        }
+
+        Interrupt(refusal: null);
+        Endpoint?.Degrade(failure);
+        Cluster.Log.WatchResumed(_next, failure);
+        ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "watch"));
+        await PauseAsync(s_longestPause).ConfigureAwait(false);
+    }
+
+    private bool MayResume(RpcException error) =>
+        (error.Is(ErrorTraits.Resumable) || (error.Is(ErrorTraits.TurnedAway) && Cluster.Endpoints.Count > 1))
+        && !(NeedsLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader);
+
+    private Task PauseAsync(TimeSpan longest)
+    {
+        TimeSpan pause = s_firstPause * (1 << Math.Min(_failures++, 8));
+        return Task.Delay(pause < longest ? pause : longest, _client.Options.TimeProvider, _cancellation);
+    }
+
+    private void Interrupt(EtcdException? refusal)
     {
         Close();
         WasInterrupted = true;
-        Interrupted?.Invoke();
-        _endpoint?.Degrade(failure);
-        _endpoint = null;
-        _client.Connection.Log.WatchResumed(_next, failure);
-        ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "watch"));
-        TimeSpan pause = TimeSpan.FromMilliseconds(Math.Min(25 << Math.Min(_failures++, 6), s_longestPause.TotalMilliseconds));
-        await Task.Delay(pause, _client.Options.TimeProvider, _cancellation).ConfigureAwait(false);
+        Interrupted?.Invoke(refusal);
+    }
+
+    /// <summary>The next attempt may reach another process. That matters only if the watch has already run.</summary>
+    private void CloseRefused()
+    {
+        if (_isStarted && !WasInterrupted)
+        {
+            Interrupt(refusal: null);
+        }
+
+        Close();
     }
 
     private void Close()
     {
-        _stream?.Dispose();
-        (_stream, _reported) = (null, 0);
-    }
+        if (_subscription?.Reached is { } header)
+        {
+            Advance(new WatchResponse { Header = header });
+        }
 
-    /// <summary>
-    /// Returns true for lost connections and missing leaders, and false for errors with which a member refuses a watch.
-    /// </summary>
-    private static bool MayResume(StatusCode code) =>
-        code is StatusCode.Unavailable or StatusCode.Cancelled or StatusCode.Internal;
+        _stream?.Dispose();
+        (_stream, _subscription) = (null, null);
+    }
 }

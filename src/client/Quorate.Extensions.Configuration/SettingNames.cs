@@ -16,6 +16,7 @@ internal sealed partial class SettingNames(ILogger logger)
         CommentHandling = JsonCommentHandling.Skip
     };
 
+    private readonly ILogger _logger = logger;
     private Dictionary<EtcdBytes, Parsed> _last = [];
 
     /// <summary>

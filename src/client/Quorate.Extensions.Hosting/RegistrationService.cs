@@ -9,6 +9,7 @@ namespace Quorate.Extensions.Hosting;
 internal sealed partial class RegistrationService(EtcdClient client, string name, Func<string> url, ShutdownBudget budget,
     EtcdRegistrationOptions options, ILogger<RegistrationService> logger) : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
+    private readonly ILogger _logger = logger;
     private readonly CancellationTokenSource _stopping = new();
     private Task _registering = Task.CompletedTask;
     private EtcdRegistration? _registration;
@@ -32,7 +33,7 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
             (key, value) = ($"{key}.json", ToJson(uri));
         }
 
-        _registering = new BackgroundLoop($"The registration {key}", logger, client.Options.TimeProvider).RunAsync(async stop =>
+        _registering = new BackgroundLoop($"The registration {key}", _logger, client.Options.TimeProvider).RunAsync(async stop =>
         {
             _registration ??= await client.RegisterAsync(key, value, options.Ttl, stop).ConfigureAwait(false);
             LogRegistered(key, address);

@@ -6,6 +6,8 @@ namespace Quorate.Extensions.ServiceDiscovery;
 /// <summary>Follows the addresses under a prefix. A value without an address is skipped, and its key is logged once.</summary>
 internal sealed partial class RegistrationWatch(EtcdClient client, string prefix, ILogger logger)
 {
+    private readonly ILogger _logger = logger;
+
     private Dictionary<string, (string Value, ServiceAddress? Address)> _known = [];
 
     /// <summary>Reports all registrations, at once and after each change. It ends only with an exception.</summary>

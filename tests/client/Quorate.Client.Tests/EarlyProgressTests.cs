@@ -25,7 +25,7 @@ public sealed class EarlyProgressTests
             Kv = Pair("new", Written),
         };
         var keys = new Keys(hasNewerKey: !isDelete, count: isDelete ? 0 : 1);
-        Assert.Equal(isDelete ? null : "new", await ReadAsync(version, keys, change));
+        Assert.Equal(isDelete ? null : "new", await ReadAsync(version, keys, new Watches(change)));
     }
 
     [Theory]
@@ -36,13 +36,21 @@ public sealed class EarlyProgressTests
         string version, bool isChecked)
     {
         var keys = new Keys(hasNewerKey: false, count: 1);
-        Assert.Equal("old", await ReadAsync(version, keys, change: null));
+        Assert.Equal("old", await ReadAsync(version, keys, new Watches(change: null)));
         Assert.Equal(isChecked, keys.WasAsked);
     }
 
-    private static async Task<string?> ReadAsync(string version, Keys keys, Event? change)
+    [Fact]
+    public async Task EtcdCache_does_not_trust_a_report_that_may_be_older_than_its_watch() => Assert.Equal("new", await ReadAsync(
+        "3.7.1", new Keys(hasNewerKey: true, count: 1), new Watches(new() { Kv = Pair("new", Written) }, confirmedAt: Written)));
+
+    [Fact]
+    public async Task EtcdCache_advances_behind_a_proxy_that_reports_no_progress() =>
+        Assert.Equal("old", await ReadAsync("3.7.1", new Keys(hasNewerKey: false, count: 1), new Watches(null, isProxy: true)));
+
+    private static async Task<string?> ReadAsync(string version, Keys keys, Watches watches)
     {
-        await using FakeServer server = await FakeServer.StartAsync(keys, new Watches(change), new Statuses(version));
+        await using FakeServer server = await FakeServer.StartAsync(keys, watches, new Statuses(version));
         await using var client = new EtcdClient(new EtcdClientOptions
         {
             Endpoints = [server.Endpoint],
@@ -81,19 +89,21 @@ public sealed class EarlyProgressTests
     /// A fake Watch service that answers each progress request at once, but delays the given watch event until the third progress
     /// request.
     /// </summary>
-    private sealed class Watches(Event? change) : Watch.WatchBase
+    private sealed class Watches(Event? change, long confirmedAt = Listed, bool isProxy = false) : Watch.WatchBase
     {
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,
             ServerCallContext context)
         {
             await requests.MoveNext(context.CancellationToken);
-            await responses.WriteAsync(new WatchResponse { Created = true, Header = At(Written) });
+            long id = isProxy ? 0 : requests.Current.CreateRequest.WatchId;
+            await responses.WriteAsync(new WatchResponse { Created = true, WatchId = id, Header = At(confirmedAt) });
+            await Task.Delay(isProxy ? Timeout.Infinite : 0, context.CancellationToken);
             for (int asked = 1; await requests.MoveNext(context.CancellationToken); asked++)
             {
                 await responses.WriteAsync(new WatchResponse { WatchId = -1, Header = At(Written) });
                 if (asked == 3 && change is not null)
                 {
-                    await responses.WriteAsync(new WatchResponse { Header = At(Written), Events = { change } });
+                    await responses.WriteAsync(new WatchResponse { WatchId = id, Header = At(Written), Events = { change } });
                 }
             }
         }

@@ -165,7 +165,7 @@ public sealed class FailoverTests
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
         Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), (error.Code, error.Message));
         Assert.Equal(EtcdErrorKind.NoSpace, error.Kind);
-        Assert.Equal((false, false), (error.IsTransient, error.MayHaveHappened));
+        Assert.Equal((false, true), (error.IsTransient, error.MayHaveHappened));
         Assert.Equal(1, keys.Puts);
     }
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
-using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
@@ -272,39 +271,6 @@ public sealed class WatchTests
         Assert.Equal((StatusCode.Unavailable, failure), (error.StatusCode, error.Status.DebugException));
     }
 
-    /// <summary>
-    /// A watch on a range that gets no events can advance its resume revision only through progress notifications.
-    /// </summary>
-    [Fact]
-    public async Task An_idle_watch_resumes_from_the_revision_in_the_response_to_its_progress_request()
-    {
-        var time = new FakeTimeProvider();
-        var script = new QuietWatch();
-        await using FakeServer server = await FakeServer.StartAsync(script);
-        await using var client = new EtcdClient(new EtcdClientOptions
-        {
-            Endpoints = [server.Endpoint],
-            TimeProvider = time,
-            WaitsForMember = true,
-        });
-        using var stop = new CancellationTokenSource();
-        Task reading = Task.Run(async () =>
-        {
-            await foreach (WatchBatch _ in client.WatchAsync(KeyRange.Prefix("k"), stop.Token))
-            {
-            }
-        });
-        await Eventually.HoldsAsync(() =>
-        {
-            time.Advance(TimeSpan.FromSeconds(1));
-            return script.ResumedFrom.Task.IsCompleted;
-        });
-
-        Assert.Equal(41, await script.ResumedFrom.Task);
-        await stop.CancelAsync();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading);
-    }
-
     private static async Task<string> FirstAsync(EtcdClient client, WatchOptions options)
     {
         await foreach (WatchBatch batch in client.WatchAsync("k", options))
@@ -368,36 +334,6 @@ public sealed class WatchTests
             foreach (WatchResponse response in _parts.TryDequeue(out WatchResponse[]? part) ? part : [])
             {
                 await responses.WriteAsync(response);
-            }
-
-            throw new RpcException(new Status(StatusCode.Unavailable, "etcdserver: no leader"));
-        }
-    }
-
-    /// <summary>A fake Watch service that sends no events. It ends the first stream after three progress requests.</summary>
-    private sealed class QuietWatch : Watch.WatchBase
-    {
-        public TaskCompletionSource<long> ResumedFrom { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
-
-        public override async Task Watch(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,
-            ServerCallContext context)
-        {
-            await requests.MoveNext(context.CancellationToken);
-            if (requests.Current.CreateRequest.StartRevision > 0)
-            {
-                ResumedFrom.TrySetResult(requests.Current.CreateRequest.StartRevision);
-                return;
-            }
-
-            await responses.WriteAsync(Created(10));
-            for (int asked = 1; asked <= 3; asked++)
-            {
-                await requests.MoveNext(context.CancellationToken);
-                await responses.WriteAsync(new WatchResponse
-                {
-                    Header = new ResponseHeader { Revision = 20 * asked },
-                    WatchId = requests.Current.ProgressRequest is null ? 0 : -1,
-                });
             }
 
             throw new RpcException(new Status(StatusCode.Unavailable, "etcdserver: no leader"));

@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Text;
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Transport;
@@ -8,30 +9,11 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Client.Connections;
 
-/// <summary>
-/// Explains why a call failed, and whether a write may have been done all the same.
-/// </summary>
+/// <summary>Finds out whether the connection of a call has failed, and explains errors to users.</summary>
 internal static class CallFailure
 {
     /// <summary>The error with which a member that waits with --join refuses HTTP/2 altogether (RFC 9113 §7).</summary>
     private const long Http11Required = 0xd;
-
-    /// <summary>
-    /// Errors with which a member refuses a request before it does anything. Other errors with the same code do not tell whether
-    /// the request was done.
-    /// </summary>
-    private static readonly EtcdErrorKind[] s_refusals =
-    [
-        EtcdErrorKind.NoLeader, EtcdErrorKind.LeaderChanged, EtcdErrorKind.UnhealthyCluster, EtcdErrorKind.NotSupportedForLearner,
-        EtcdErrorKind.MemberDiverged,
-    ];
-
-    /// <summary>
-    /// Returns the kind of the error at the end of a text. The reason for which a watch was cancelled has a prefix, as in
-    /// "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token".
-    /// </summary>
-    public static EtcdErrorKind KindOf(string text) =>
-        EtcdErrors.KindOf(text[Math.Max(text.LastIndexOf("etcdserver: ", StringComparison.Ordinal), 0)..]);
 
     /// <summary>The call found no connection that would take it, so no member can have received it.</summary>
     public static bool FoundNoConnection(RpcException error) =>
@@ -44,25 +26,6 @@ internal static class CallFailure
     public static bool IsHttp2Error(RpcException error) =>
         Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException);
 
-    /// <summary>
-    /// The call went to a learner or a diverged member, which refused it before it did anything. Another member can serve it.
-    /// </summary>
-    public static bool WasTurnedAway(RpcException error) => WasTurnedAway(error.Status.Detail);
-
-    /// <inheritdoc cref="WasTurnedAway(RpcException)"/>
-    public static bool WasTurnedAway(string error) =>
-        EtcdErrors.KindOf(error) is EtcdErrorKind.NotSupportedForLearner or EtcdErrorKind.MemberDiverged;
-
-    /// <summary>The call has changed nothing and never will: it was not sent, or a member has clearly refused it.</summary>
-    public static bool HadNoEffect(RpcException error) => error.StatusCode switch
-    {
-        StatusCode.Cancelled or StatusCode.DeadlineExceeded => false,
-        StatusCode.PermissionDenied or StatusCode.InvalidArgument or StatusCode.Unauthenticated => true,
-        _ => FoundNoConnection(error) || EtcdErrors.KindOf(error.Status.Detail) is EtcdErrorKind.NoLeader
-            or EtcdErrorKind.NotSupportedForLearner or EtcdErrorKind.NotCapable or EtcdErrorKind.LeaseNotFound
-            or EtcdErrorKind.TooManyRequests or EtcdErrorKind.LimitExceeded or EtcdErrorKind.MemberDiverged,
-    };
-
     /// <summary>The connection was lost during the call. The member may have received the request.</summary>
     public static bool LostConnection(RpcException error) => error.StatusCode != StatusCode.DeadlineExceeded
         && !FoundNoConnection(error) && Causes(error.Status.DebugException)
@@ -70,7 +33,8 @@ internal static class CallFailure
 
     /// <summary>Converts the error of a call to the exception that users of the library get.</summary>
     /// <param name="isRead">The call changes nothing, so <see cref="EtcdException.MayHaveHappened"/> is false.</param>
-    public static EtcdException Explain(RpcException error, bool isRead)
+    /// <param name="request">The message that was sent, if it is known.</param>
+    public static EtcdException Explain(RpcException error, bool isRead, IMessage? request = null)
     {
         if (error.Status.DebugException is NoConnectionException { Refusal: { } refusal })
         {
@@ -92,7 +56,7 @@ internal static class CallFailure
             ? new EtcdException(StatusCode.Unavailable,
                 $"the connection was lost{(isRead ? "" : ", and the request may have been done")}: {Reason(error)}", error)
             { MayHaveHappened = !isRead }
-            : Translate(error, !isRead && LeavesOpen(error.Status));
+            : Translate(error, !isRead && !error.Is(ErrorTraits.Refused) && !IsAboutSizeOf(request, error));
     }
 
     /// <summary>
@@ -112,10 +76,7 @@ internal static class CallFailure
                 Advice = AdviceOf(error),
                 MayHaveHappened = mayHaveHappened,
 
-                // etcd 3.4 reports its own time limit with the code Unknown (spec 02 §8).
-                IsTransient = error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded
-                    || error.Status.Detail == "context deadline exceeded" || WasTurnedAway(error)
-                    || EtcdErrors.KindOf(error.Status.Detail) is EtcdErrorKind.NotCapable or EtcdErrorKind.TooManyRequests,
+                IsTransient = error.Is(ErrorTraits.Transient),
             };
 
     /// <summary>
@@ -140,25 +101,13 @@ internal static class CallFailure
             : Causes(first).Select(ForeignProse.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
 
+    /// <summary>gRPC has the same texts for a request and a response that are too large. Only the size tells them apart.</summary>
+    private static bool IsAboutSizeOf(IMessage? request, RpcException error) => request is not null
+        && error.Is(ErrorTraits.TooLarge)
+        && error.Status.Detail.Contains($"({request.CalculateSize()} vs. ", StringComparison.Ordinal);
+
     private static bool HasHttp2Error(RpcException error, long code) =>
         Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException http && http.ErrorCode == code);
-
-    private static bool LeavesOpen(Status status) => status.StatusCode switch
-    {
-        StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.Internal => true,
-        StatusCode.Unavailable => !s_refusals.Contains(EtcdErrors.KindOf(status.Detail)),
-        StatusCode.Unknown => !status.Detail.StartsWith("etcdserver: ", StringComparison.Ordinal),
-        StatusCode.ResourceExhausted => !IsAboutRequest(status.Detail),
-        _ => false,
-    };
-
-    /// <summary>
-    /// RESOURCE_EXHAUSTED also stands for a lost response: one above the client's limit, a stream that a proxy has reset, and
-    /// what members and proxies of Quorate 0.3 had no memory for.
-    /// </summary>
-    private static bool IsAboutRequest(string error) => error.StartsWith("etcdserver: ", StringComparison.Ordinal)
-        ? !error.Contains(" response ", StringComparison.Ordinal)
-        : EtcdErrors.KindOf(error) == EtcdErrorKind.MessageIsTooLarge;
 
     private static bool FoundNoConnection(Exception? cause) => cause switch
     {

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Namespacing;
 using Quorate.Client.Telemetry;
@@ -85,6 +86,15 @@ internal class ClusterConnection : IAsyncDisposable
     public async Task<(T Stream, Endpoint Endpoint)> OpenAsync<T>(Func<CallInvoker, CallOptions, T> call,
         CancellationToken cancellation, Metadata? headers = null, TimeSpan? limit = null)
     {
+        (Endpoint endpoint, CallOptions options) = await PrepareStreamAsync(headers, limit, cancellation).ConfigureAwait(false);
+        return (call(endpoint.Connection.Streams, options), endpoint);
+    }
+
+    /// <summary>Logs in and chooses an endpoint for a stream.</summary>
+    /// <inheritdoc cref="OpenAsync"/>
+    public async Task<(Endpoint Endpoint, CallOptions Options)> PrepareStreamAsync(Metadata? headers, TimeSpan? limit,
+        CancellationToken cancellation)
+    {
         var deadline = new Deadline(Options, limit ?? (Options.CallTimeout > TimeSpan.Zero ? Options.CallTimeout : null));
         await AuthenticateAsync(limit, cancellation).ConfigureAwait(false);
         CallOptions options = ToOptions(Volatile.Read(ref _token), null, cancellation);
@@ -95,7 +105,7 @@ internal class ClusterConnection : IAsyncDisposable
 
         Endpoint endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
         _ = endpoint.ExpectResponseAsync();
-        return (call(endpoint.Connection.Streams, options), endpoint);
+        return (endpoint, options);
     }
 
     /// <summary>
@@ -105,7 +115,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     public bool HasAttemptsLeft(RpcException error, int attempt, Deadline deadline) =>
         attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
-        || (CallFailure.WasTurnedAway(error) && Endpoints.HasCandidate(deadline));
+        || (error.Is(ErrorTraits.TurnedAway) && Endpoints.HasCandidate(deadline));
 
     /// <summary>Waits before a retry, once each endpoint has had an attempt.</summary>
     public Task PauseAsync(int attempts, Deadline deadline, CancellationToken cancellation) =>
@@ -149,7 +159,7 @@ internal class ClusterConnection : IAsyncDisposable
         && (ForgetToken(stale)
 
             // A certificate is checked anew for each request, which fails only if users or roles change meanwhile.
-            || (Options is { Token: null, ForwardsTokens: false } && CallFailure.KindOf(error) == EtcdErrorKind.AuthOldRevision));
+            || (Options is { Token: null, ForwardsTokens: false } && ErrorTable.KindOf(error) == EtcdErrorKind.AuthOldRevision));
 
     /// <summary>Discards the token, so that the next call gets a new one. Returns false if the client has no user.</summary>
     /// <param name="stale">The token that a member refused. A newer token is kept. Null discards any token.</param>
@@ -169,8 +179,7 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>Whether a member has refused a request because the token is missing, expired or outdated.</summary>
     /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>
-    public static bool IsStale(string error) => CallFailure.KindOf(error)
-        is EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.UserNameEmpty or EtcdErrorKind.AuthOldRevision;
+    public static bool IsStale(string error) => ErrorTable.Is(error, ErrorTraits.StaleToken);
 
     /// <summary>The exception names the client, because that is what the user has disposed.</summary>
     public static void ThrowIfDisposed(bool isDisposed)
@@ -239,8 +248,16 @@ internal class ClusterConnection : IAsyncDisposable
         return default;
     }
 
+    /// <summary>Returns a write that can be large, with the keys that the member has got; null for other requests.</summary>
+    private static IMessage? AsSent(object? request, KeyNamespace? keys) => request switch
+    {
+        PutRequest put => keys?.Enter(put) ?? put,
+        TxnRequest txn => keys?.Enter(txn) ?? txn,
+        _ => null,
+    };
+
     private static int MostTokensFor(RpcException error) =>
-        CallFailure.KindOf(error.Status.Detail) == EtcdErrorKind.AuthOldRevision ? MostAuthChanges : MostTokens;
+        ErrorTable.KindOf(error.Status.Detail) == EtcdErrorKind.AuthOldRevision ? MostAuthChanges : MostTokens;
 
     private async Task<TAnswer> RetryAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, bool needsToken, Deadline deadline,
@@ -331,7 +348,7 @@ internal class ClusterConnection : IAsyncDisposable
                     {
                         MayHaveHappened = !isRead && !CallFailure.FoundNoConnection(error),
                     }
-                    : CallFailure.Explain(error, isRead);
+                    : CallFailure.Explain(error, isRead, AsSent(request, keys));
             }
         }
     }
@@ -391,8 +408,7 @@ internal class ClusterConnection : IAsyncDisposable
 
         bool foundNone = CallFailure.FoundNoConnection(error);
         return HasAttemptsLeft(error, attempt, deadline)
-            ? foundNone || CallFailure.WasTurnedAway(error) || (isRead && (CallFailure.LostConnection(error)
-                || error.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded))
+            ? foundNone || error.Is(ErrorTraits.TurnedAway) || (isRead && error.Is(ErrorTraits.Retryable))
             : foundNone && Options.WaitsForMember;
     }
 

@@ -57,7 +57,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>The timestamp of the last call that failed here.</summary>
     public long DegradedAt { get; private set; }
 
-    public bool LacksLeader => Trouble is { } trouble && CallFailure.KindOf(trouble) == EtcdErrorKind.NoLeader;
+    public bool LacksLeader => Trouble is { } trouble && ErrorTable.KindOf(trouble) == EtcdErrorKind.NoLeader;
 
     /// <summary>The cluster cannot be reached here. One failure may only mean that a connection has to be reopened.</summary>
     public bool IsLost => _failures > 1 && (_state == EndpointState.Failed || LacksLeader);

@@ -38,6 +38,8 @@ internal sealed class EndpointPool : IDisposable
 
     public Uri FirstUri => _endpoints[0].Address.Uri;
 
+    public bool HasReady => Array.Exists(_endpoints, each => each.State == EndpointState.Ready);
+
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>
@@ -152,7 +154,7 @@ internal sealed class EndpointPool : IDisposable
     {
         // A member without a leader can serve a call after the election, which a learner cannot.
         Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
-            .MinBy(each => (CallFailure.WasTurnedAway(each.Trouble ?? ""), each.DegradedAt));
+            .MinBy(each => (ErrorTable.Is(each.Trouble ?? "", ErrorTraits.TurnedAway), each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
         {
             if (failed.Age >= pause || (degraded is null && failed.LastCheck <= arrival))

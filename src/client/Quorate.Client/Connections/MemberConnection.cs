@@ -29,6 +29,7 @@ internal sealed class MemberConnection
     private readonly EtcdClientOptions _options;
     private readonly Action<MemberConnection> _lost;
     private readonly EndpointSecurity _security;
+    private readonly CallInvoker _bareCalls;
     private readonly CallInvoker _calls;
     private readonly CallInvoker _observedCalls;
     private readonly CancellationTokenSource _closed = new();
@@ -49,8 +50,8 @@ internal sealed class MemberConnection
         (_address, _options, _lost) = (address, options, lost);
         _security = new EndpointSecurity(options.Tls);
         GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
-        _calls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
-        _calls = options.MaxSendBytes is { } limit ? _calls.Intercept(new SendLimitInterceptor(limit)) : _calls;
+        _bareCalls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
+        _calls = options.MaxSendBytes is { } limit ? _bareCalls.Intercept(new SendLimitInterceptor(limit)) : _bareCalls;
         _calls = _calls.Intercept([.. options.Interceptors]);
         _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
         _disposal = disposed.Register(() =>
@@ -75,6 +76,9 @@ internal sealed class MemberConnection
     public bool IsSilent => _isSilent;
 
     public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
+
+    /// <summary>Returns an invoker whose calls pass the user's interceptors, and then this one.</summary>
+    public CallInvoker Through(Interceptor innermost) => _bareCalls.Intercept([.. _options.Interceptors, innermost]);
 
     public void Heard() => Volatile.Write(ref _heardAt, _options.NetworkTime.GetTimestamp());
 
@@ -147,7 +151,8 @@ internal sealed class MemberConnection
         }
         catch (RpcException error)
         {
-            trouble = error.StatusCode == StatusCode.Unavailable || CallFailure.WasTurnedAway(error) ? error.Status.Detail : null;
+            trouble = error.StatusCode == StatusCode.Unavailable || error.Is(ErrorTraits.TurnedAway)
+                ? error.Status.Detail : null;
         }
 
         _hasResponded = true;

@@ -6,6 +6,8 @@ namespace Quorate.Client.Telemetry;
 /// <summary>The log messages of a client.</summary>
 internal sealed partial class ClientLog(ILogger logger)
 {
+    private readonly ILogger _logger = logger;
+
     [LoggerMessage(1, LogLevel.Debug, "Endpoint {Endpoint} ({Address}) failed; calls go to other endpoints first: {Reason}")]
     public partial void EndpointFailed(Uri endpoint, EndPoint address, string reason);
 
@@ -45,8 +47,8 @@ internal sealed partial class ClientLog(ILogger logger)
     [LoggerMessage(9, LogLevel.Debug, "The cache reads its range again: its watch ended at revision {Revision}")]
     public partial void CacheReadAnew(long revision);
 
-    [LoggerMessage(40, LogLevel.Error, "The cache is no longer updated after revision {Revision}: {Reason}")]
-    public partial void CacheEnded(long revision, string reason);
+    [LoggerMessage(42, LogLevel.Warning, "A watch gets no changes until a member has room for it: {Reason}")]
+    public partial void WatchRefused(string reason);
 
     [LoggerMessage(41, LogLevel.Warning, "The cluster was restored or replaced: it is at revision {Now}, and was at {Before}")]
     public partial void ClusterRestored(long now, long before);

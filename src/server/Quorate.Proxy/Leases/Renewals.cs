@@ -44,7 +44,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
             }
             catch (Exception error) when ((attempt < usualAttempts || Stopwatch.GetElapsedTime(start) < s_retryTime)
                 && (error is TimeoutException or RpcException { StatusCode: StatusCode.Unavailable }
-                    || (error is RpcException refusal && CallFailure.WasTurnedAway(refusal))))
+                    || (error is RpcException refusal && refusal.Is(ErrorTraits.TurnedAway))))
             {
                 // Try another member. Renewing a lease twice is harmless.
                 if (attempt >= usualAttempts)

@@ -35,6 +35,7 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
             CallTimeout = TimeSpan.FromSeconds(random.Pick(2, 5, 5, 10)),
             WaitsForMember = random.Chance(0.25),
             NeverReadsBackwards = random.Chance(0.25),
+            WatchBufferBytes = random.Pick(1, 2000, 1 << 20),
             TimeProvider = world.Clock,
             Transport = new Transport(world, links),
             LoggerFactory = new TraceLogger(world, program),

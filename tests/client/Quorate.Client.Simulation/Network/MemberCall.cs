@@ -159,6 +159,10 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         {
             _watches.Create(create);
         }
+        else if (request.CancelRequest is { } cancel)
+        {
+            _watches.Cancel(cancel.WatchId);
+        }
         else if (request.ProgressRequest is not null)
         {
             _watches.RequestProgress();

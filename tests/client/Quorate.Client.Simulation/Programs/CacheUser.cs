@@ -6,7 +6,7 @@ namespace Quorate.Client.Simulation.Programs;
 /// A simulated application that reads from an EtcdCache. It checks that each snapshot of the cache (CacheView) matches the
 /// cluster's keys at the same revision. It also checks that EtcdCache.LatestAsync never returns stale data.
 /// </summary>
-internal sealed class CacheUser(Scene scene, string name) : ClientProgram(scene, name)
+internal sealed class CacheUser(Scene scene, string name, EtcdClient? client = null) : ClientProgram(scene, name, client)
 {
     private CacheView? _followed;
     private bool _hasReadSinceFaults;

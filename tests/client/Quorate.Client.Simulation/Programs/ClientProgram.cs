@@ -5,10 +5,11 @@ namespace Quorate.Client.Simulation.Programs;
 /// <summary>A simulated application that calls the EtcdClient library and checks the results of its calls.</summary>
 internal abstract class ClientProgram
 {
-    protected ClientProgram(Scene scene, string name)
+    /// <param name="client">The client of another program; null for a new one.</param>
+    protected ClientProgram(Scene scene, string name, EtcdClient? client = null)
     {
         (Scene, Name, Random) = (scene, name, scene.World.NewRandom());
-        Client = new EtcdClient(scene.Network.Connect(name));
+        Client = client ?? new EtcdClient(scene.Network.Connect(name));
     }
 
     public string Name { get; }

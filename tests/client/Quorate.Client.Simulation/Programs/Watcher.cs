@@ -4,8 +4,9 @@ namespace Quorate.Client.Simulation.Programs;
 
 /// <summary>
 /// Reads and watches a key or a prefix. The watch must deliver exactly the changes in the cluster's history, once and in order.
+/// During the faults, it may read slowly, and replace its watch.
 /// </summary>
-internal sealed class Watcher(Scene scene, string name) : ClientProgram(scene, name)
+internal sealed class Watcher(Scene scene, string name, EtcdClient? client = null) : ClientProgram(scene, name, client)
 {
     private readonly SortedDictionary<string, EtcdPair> _pairs = new(StringComparer.Ordinal);
     private string _watched = Writer.Prefix;
@@ -16,14 +17,15 @@ internal sealed class Watcher(Scene scene, string name) : ClientProgram(scene, n
         return RepeatAsync(() => WatchAsync(stop), 1, stop);
     }
 
-    public override Finding? Check() => CompareAt(History.Revision, "a watcher stays behind");
+    public override Finding? Check() => CompareAt(History, History.Revision, "a watcher stays behind");
 
-    private Finding? CompareAt(long revision, string rule) =>
-        Compare(History.Text(_pairs.Values), History.StateAt(_watched, revision), rule);
+    private Finding? CompareAt(History history, long revision, string rule) =>
+        Compare(History.Text(_pairs.Values), history.StateAt(_watched, revision), rule);
 
     private async Task WatchAsync(CancellationToken stop)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(stop, Scene.Etcd.HiddenRestore.Token);
+        (int firstHistory, bool isSlow) = (Scene.Etcd.Histories.Count - 1, Random.Chance(0.4));
         KeyRange range = _watched == Writer.Prefix ? KeyRange.Prefix(_watched) : _watched;
         await using EtcdWatch watch = await Client.ReadAndWatchAsync(range, null, ending.Token);
         _pairs.Clear();
@@ -46,9 +48,22 @@ internal sealed class Watcher(Scene scene, string name) : ClientProgram(scene, n
 
             string events = string.Join(' ', batch.Events.Select(change =>
                 History.Text(change.Pair.KeyText, change.IsDelete ? null : change.Pair.ValueText, change.Pair.ModRevision)));
-            World.Report(Compare(events, History.Changes(_watched, last, batch.Revision), "a watcher gets wrong events")
-                ?? CompareAt(batch.Revision, "a watcher differs from the history"));
+
+            // A slow reader may still get events from before a restore.
+            Finding?[] findings = [.. (isSlow ? Scene.Etcd.Histories.Skip(firstHistory) : [History]).Select(history =>
+                Compare(events, history.Changes(_watched, last, batch.Revision), "a watcher gets wrong events")
+                ?? CompareAt(history, batch.Revision, "a watcher differs from the history"))];
+            World.Report(findings.Contains(null) ? null : findings[^1]);
             last = batch.Revision;
+            if (World.HasFaults && Random.Chance(0.03))
+            {
+                return;
+            }
+
+            if (World.HasFaults && isSlow && Random.Chance(0.2))
+            {
+                await World.SleepAsync(Random.Seconds(1, 15), ending.Token);
+            }
         }
     }
 }

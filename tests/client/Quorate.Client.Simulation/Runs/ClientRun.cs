@@ -87,6 +87,7 @@ internal sealed class ClientRun : IRun
         Add(_random.Next(3), number => new Registrant(_scene, $"registrant{number}"));
         Add(_random.Next(3), number => new Watcher(_scene, $"watcher{number}"));
         Add(_random.Next(2), number => new CacheUser(_scene, $"cache{number}"));
+        Add(_random.Next(2), _ => new WatchCrowd(_scene));
         World.HasFaults = true;
         programs.ForEach(Start);
 

@@ -6,7 +6,7 @@ namespace Quorate.Client;
 /// What a watch has seen of the history of the cluster. It tells whether the watch can resume without a gap after a restore or a
 /// compaction.
 /// </summary>
-internal sealed class WatchHistory(EtcdClient client, KeyRange range)
+internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
 {
     private ulong _cluster;
     private long _revision;

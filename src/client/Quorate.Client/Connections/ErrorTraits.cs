@@ -1,0 +1,41 @@
+namespace Quorate.Client.Connections;
+
+/// <summary>What the client knows about an error. Without any trait, the request may have been applied, or may still be.</summary>
+[Flags]
+internal enum ErrorTraits
+{
+    None = 0,
+
+    /// <summary>The request can have no effect after the error.</summary>
+    Settled = 1 << 0,
+
+    /// <summary>The request has changed nothing, and never will.</summary>
+    Refused = (1 << 1) | Settled,
+
+    /// <summary>The same call may succeed later.</summary>
+    Transient = 1 << 2,
+
+    /// <summary>A call that is safe to repeat is retried at once, at another member if possible.</summary>
+    Retryable = (1 << 3) | Transient,
+
+    /// <summary>A watch continues on a new stream.</summary>
+    Resumable = 1 << 4,
+
+    /// <summary>The member, or the way to it, has failed.</summary>
+    Outage = Retryable | Resumable,
+
+    /// <summary>This member serves no such call, but another one may.</summary>
+    TurnedAway = (1 << 5) | Refused | Retryable,
+
+    /// <summary>The token is missing, expired or outdated.</summary>
+    StaleToken = (1 << 6) | Refused,
+
+    /// <summary>The user lacks a permission.</summary>
+    Denied = (1 << 7) | Refused,
+
+    /// <summary>The user's limit or the member's memory is used up.</summary>
+    Shortage = (1 << 8) | Refused,
+
+    /// <summary>A request or a response exceeds the size limit of one side.</summary>
+    TooLarge = 1 << 9,
+}

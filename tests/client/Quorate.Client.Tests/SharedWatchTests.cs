@@ -1,0 +1,111 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using Grpc.Core.Interceptors;
+using Microsoft.Extensions.Time.Testing;
+
+namespace Quorate.Client.Tests;
+
+/// <summary>Watches that share a stream to a real member do not hinder each other.</summary>
+public sealed class SharedWatchTests : MemberTests
+{
+    /// <summary>The tenant header of each watch stream that was opened.</summary>
+    private readonly ConcurrentQueue<string> _streams = [];
+
+    /// <summary>The clock stands still, so that no stream is replaced for being slow.</summary>
+    private EtcdClientOptions Counted => Etcd.Options with
+    {
+        WrapHandler = inner => new StreamCounter(_streams) { InnerHandler = inner },
+        TimeProvider = new FakeTimeProvider(),
+    };
+
+    [Fact]
+    public async Task Watches_of_all_namespaces_share_one_stream_and_get_only_their_own_events()
+    {
+        await using var client = new EtcdClient(Counted);
+        EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 300)
+            .Select(number => client.InNamespace($"{number}/").StartWatchAsync("k")));
+        for (int number = 0; number < watches.Length; number++)
+        {
+            await Etcd.PutAsync($"{number}/k", $"{number}");
+            EtcdPair pair = (await watches[number].FirstAsync()).Events.Single().Pair;
+            Assert.Equal(("k", $"{number}"), (pair.KeyText, pair.ValueText));
+        }
+
+        Assert.Single(_streams);
+        await Eventually.HoldsAsync(() => Server.WatcherCount == 0);
+    }
+
+    [Fact]
+    public async Task A_watch_that_is_not_read_is_cancelled_at_the_member_and_later_misses_nothing()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 5000 });
+        await using EtcdWatch slow = await client.StartWatchAsync("k"), quick = await client.StartWatchAsync("k");
+        await using IAsyncEnumerator<WatchBatch> batches = quick.GetAsyncEnumerator();
+        List<long> written = [];
+        while (written.Count < 50)
+        {
+            written.Add(await Etcd.PutAsync("k", new byte[1000]));
+            Assert.True(await batches.MoveNextAsync());
+        }
+
+        await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
+        Assert.Equal(written, await slow.SelectMany(batch => batch.Events).Select(change => change.Pair.ModRevision)
+            .Take(written.Count).ToListAsync());
+        Assert.Equal(2, _streams.Count);
+    }
+
+    [Fact]
+    public async Task An_event_above_MaxReceiveBytes_ends_only_its_own_watch()
+    {
+        await using var client = new EtcdClient(Counted with { MaxReceiveBytes = 1000 });
+        EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 20).Select(number => client.StartWatchAsync($"{number}")));
+        Task<WatchBatch>[] first = [.. watches.Select(watch => watch.FirstAsync().AsTask())];
+        await Etcd.PutAsync("0", new byte[2000]);
+
+        Assert.Equal(StatusCode.ResourceExhausted, (await Assert.ThrowsAsync<EtcdException>(() => first[0])).Code);
+        for (int number = 1; number < watches.Length; number++)
+        {
+            Assert.Equal(await Etcd.PutAsync($"{number}", ""), (await first[number]).Revision);
+        }
+    }
+
+    [Fact]
+    public async Task Watches_share_no_stream_if_an_interceptor_gives_them_different_headers()
+    {
+        var tenant = new TenantHeader();
+        await using var client = new EtcdClient(Counted with { Interceptors = [tenant] });
+        foreach (string name in (string[])["shop", "bank", "shop"])
+        {
+            tenant.Name.Value = name;
+            await client.StartWatchAsync("k");
+        }
+
+        Assert.Equal(["shop", "bank"], _streams);
+    }
+
+    private sealed class StreamCounter(ConcurrentQueue<string> streams) : DelegatingHandler
+    {
+        protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            if (request.RequestUri!.Segments[^1] == "Watch")
+            {
+                streams.Enqueue(request.Headers.TryGetValues("x-tenant", out IEnumerable<string>? names) ? names.Single() : "");
+            }
+
+            return base.SendAsync(request, cancellationToken);
+        }
+    }
+
+    private sealed class TenantHeader : Interceptor
+    {
+        public AsyncLocal<string> Name { get; } = new();
+
+        public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
+            ClientInterceptorContext<TRequest, TResponse> context,
+            AsyncDuplexStreamingCallContinuation<TRequest, TResponse> continuation)
+        {
+            context.Options.Headers!.Add("x-tenant", Name.Value!);
+            return continuation(context);
+        }
+    }
+}

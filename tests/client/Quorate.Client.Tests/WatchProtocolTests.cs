@@ -1,0 +1,167 @@
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Protocol;
+
+namespace Quorate.Client.Tests;
+
+/// <summary>What a shared stream sends, and how it takes the responses of old members and of proxies.</summary>
+public sealed class WatchProtocolTests : IAsyncLifetime
+{
+    private static readonly TimeSpan s_check = TimeSpan.FromSeconds(5);
+
+    private readonly DrivenWatches _watches = new();
+    private readonly FakeTimeProvider _time = new();
+    private FakeServer _server = null!;
+    private EtcdClient _client = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await FakeServer.StartAsync(_watches);
+        _client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [_server.Endpoint],
+            TimeProvider = _time,
+            CallTimeout = null,
+            ConnectTimeout = TimeSpan.FromSeconds(60),
+        });
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _client.DisposeAsync();
+        await _server.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task A_refusal_that_overtakes_a_confirmation_reaches_its_own_watch()
+    {
+        (DrivenWatches.Stream stream, _) = await OpenAsync();
+        Task<EtcdWatch> allowed = StartAsync("allowed");
+        long id = (await stream.ReceiveAsync()).CreateRequest.WatchId;
+        Task<EtcdWatch> denied = StartAsync("denied");
+        await stream.ReceiveAsync();
+        await stream.RefuseAsync(EtcdErrors.PermissionDenied.Message);
+        await stream.ConfirmAsync(id, 12);
+
+        Assert.Equal(12, (await allowed).Revision);
+        Assert.Equal(EtcdErrorKind.PermissionDenied, (await Assert.ThrowsAsync<EtcdException>(() => denied)).Kind);
+    }
+
+    [Fact]
+    public async Task A_proxy_that_chooses_its_own_ids_gets_one_create_request_at_a_time_and_one_progress_request()
+    {
+        (DrivenWatches.Stream stream, EtcdWatch first) = await OpenAsync(id: 0);
+        _time.Advance(s_check);
+        Assert.NotNull((await stream.ReceiveAsync()).ProgressRequest);
+        _time.Advance(s_check);
+        Assert.Equal(long.MaxValue, (await stream.ReceiveAsync()).CancelRequest?.WatchId);
+
+        Task<EtcdWatch> second = StartAsync("second");
+        await stream.ReceiveAsync();
+        Task<EtcdWatch> third = StartAsync("third");
+        await first.DisposeAsync();
+        Assert.Equal(0, (await stream.ReceiveAsync()).CancelRequest?.WatchId);
+
+        await stream.ConfirmAsync(1, 10);
+        Assert.Equal("third", (await stream.ReceiveAsync()).CreateRequest.Key.ToStringUtf8());
+        await stream.ConfirmAsync(2, 10);
+        await stream.PutAsync(2, "third", 11);
+        await stream.PutAsync(1, "second", 12);
+        Assert.Equal((12, 11), ((await (await second).FirstAsync()).Revision, (await (await third).FirstAsync()).Revision));
+    }
+
+    /// <summary>The member reports the revisions 20 and 40. The watch that is examined has got nothing after 10.</summary>
+    [Theory]
+    [InlineData(false, 25, 21)]
+    [InlineData(false, 15, 11)]
+    [InlineData(true, 25, 11)]
+    public async Task An_idle_watch_resumes_after_a_report_unless_that_overtook_an_event_or_predates_the_watch(
+        bool startsAfterReport, long otherEvent, long resumesAt)
+    {
+        (DrivenWatches.Stream stream, EtcdWatch other) = await OpenAsync();
+        Task<EtcdWatch> idle = StartAsync("idle", revision: 11);
+        long id = (await stream.ReceiveAsync()).CreateRequest.WatchId;
+        await (startsAfterReport ? Task.CompletedTask : stream.ConfirmAsync(id, 10));
+        await stream.SendAsync(new() { WatchId = -1 }, 20);
+        await (startsAfterReport ? stream.ConfirmAsync(id, 20) : Task.CompletedTask);
+        await stream.PutAsync(1, "first", otherEvent);
+        await other.FirstAsync();
+        _time.Advance(s_check);
+        await stream.SendAsync(new() { WatchId = -1 }, 40);
+        stream.End.SetResult();
+
+        _ = (await idle).FirstAsync().AsTask();
+        Assert.Equal(resumesAt, (await (await AdvanceUntilAsync(_watches.NextAsync())).AcceptAsync(40)).StartRevision);
+    }
+
+    [Fact]
+    public async Task A_compacted_watch_is_cancelled_so_that_the_member_reports_progress_to_the_others()
+    {
+        (DrivenWatches.Stream stream, _) = await OpenAsync();
+        await stream.SendAsync(new() { WatchId = 1, Canceled = true, CompactRevision = 20 }, 0);
+        Assert.Equal(1, (await stream.ReceiveAsync()).CancelRequest.WatchId);
+    }
+
+    [Fact]
+    public async Task A_watch_of_a_future_revision_leaves_the_stream_whose_progress_it_stops()
+    {
+        (DrivenWatches.Stream stream, _) = await OpenAsync();
+        Task<EtcdWatch> starting = StartAsync("future", revision: 1000);
+        await stream.AcceptAsync(10);
+        Task<WatchBatch> first = (await starting).FirstAsync().AsTask();
+
+        DrivenWatches.Stream other = await AdvanceUntilAsync(_watches.NextAsync());
+        Assert.Equal(1000, (await other.AcceptAsync(10)).StartRevision);
+        await other.PutAsync(1, "future", 1000);
+        Assert.Equal(1000, (await first).Revision);
+    }
+
+    [Fact]
+    public async Task A_stream_that_confirms_nothing_keeps_its_watches_but_holds_up_no_new_one()
+    {
+        (DrivenWatches.Stream stalled, EtcdWatch old) = await OpenAsync();
+        Task<EtcdWatch> starting = StartAsync("new");
+        await (await AdvanceUntilAsync(_watches.NextAsync())).AcceptAsync(12);
+        Assert.Equal(12, (await starting).Revision);
+
+        await stalled.PutAsync(1, "first", 11);
+        Assert.Equal(11, (await old.FirstAsync()).Revision);
+    }
+
+    [Fact]
+    public async Task A_started_watch_waits_for_room_when_it_is_refused_at_its_resumption()
+    {
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync();
+        Task<WatchBatch> first = watch.FirstAsync().AsTask();
+        stream.End.SetResult();
+        DrivenWatches.Stream full = await AdvanceUntilAsync(_watches.NextAsync());
+        await full.ReceiveAsync();
+        await full.RefuseAsync("rpc error: code = ResourceExhausted desc = etcdserver: no memory for another watcher");
+
+        DrivenWatches.Stream free = await AdvanceUntilAsync(_watches.NextAsync());
+        await free.PutAsync((await free.AcceptAsync(11)).WatchId, "first", 11);
+        Assert.Equal(11, (await first).Revision);
+    }
+
+    private Task<EtcdWatch> StartAsync(string prefix, long revision = 0) =>
+        _client.StartWatchAsync(KeyRange.Prefix(prefix), new WatchOptions { StartRevision = revision });
+
+    /// <summary>Opens a stream with a first watch, at revision 10.</summary>
+    private async Task<(DrivenWatches.Stream, EtcdWatch)> OpenAsync(long id = 1)
+    {
+        Task<EtcdWatch> starting = StartAsync("first");
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await stream.ReceiveAsync();
+        await stream.ConfirmAsync(id, 10);
+        return (stream, await starting);
+    }
+
+    private async Task<T> AdvanceUntilAsync<T>(Task<T> task)
+    {
+        await Eventually.HoldsAsync(() =>
+        {
+            _time.Advance(TimeSpan.FromSeconds(1));
+            return task.IsCompleted;
+        });
+        return await task;
+    }
+}
