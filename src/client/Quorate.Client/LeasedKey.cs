@@ -18,6 +18,9 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     private readonly SemaphoreSlim _writing = new(1, 1);
     private long _modRevision;
 
+    /// <summary>The revision of the last put that succeeded. A key with an older one comes from a restore.</summary>
+    private long _lastPut;
+
     public EtcdSession Session => session;
 
     /// <summary>The creation revision of the key, as of the last answer to a put; 0 if it is not known.</summary>
@@ -61,6 +64,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                 if (result.Succeeded)
                 {
                     (_modRevision, CreateRevision) = (result.Header.Revision, modified == 0 ? result.Header.Revision : created);
+                    Volatile.Write(ref _lastPut, _modRevision);
                     return result;
                 }
 
@@ -77,6 +81,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                     if (present.Value.Span.SequenceEqual(value.Memory.Span))
                     {
                         // An earlier copy of the request has done it.
+                        Volatile.Write(ref _lastPut, modified);
                         return result;
                     }
                 }
@@ -124,7 +129,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
         {
             try
             {
-                long lastPut = Volatile.Read(ref _modRevision);
+                long lastPut = Volatile.Read(ref _lastPut);
                 RangeResult read = await Client.RangeAsync(key, new RangeOptions(), cancellation).ConfigureAwait(false);
                 EtcdPair? pair = read.Pairs.Count > 0 ? read.Pairs[0] : null;
                 if (isReached(pair) || pair?.ModRevision < lastPut

@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Client.Tests;
 
 /// <summary>
@@ -131,6 +133,33 @@ public sealed class RestoreTests : MemberTests
         {
             await Eventually.HoldsAsync(async () => (await client.GetAsync("me"))?.ValueText == "new");
         }
+    }
+
+    [Fact]
+    public async Task A_failed_update_does_not_hide_that_a_restore_has_brought_back_an_older_value()
+    {
+        int transactions = 0;
+        var failsFourth = new CallObserver((method, _) =>
+        {
+            if (method == "Txn" && ++transactions == 4)
+            {
+                throw EtcdErrors.NoSpace;
+            }
+        });
+        await using var relay = new Relay(Server.Endpoint);
+        await using var client = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], Interceptors = [failsFourth] });
+        var key = new LeasedKey(await client.OpenSessionAsync(s_ttl), "me");
+        await UpdateAsync("old");
+        await UpdateAsync("new");
+        await using TestMember restored = await RestoreAsync(relay, async etcd =>
+            await etcd.PutAsync("me", "old", (await etcd.GrantLeaseAsync(s_ttl, key.Session.LeaseId)).Id));
+        await client.GetAsync("waits for a new connection");
+
+        // Its first transaction finds the old value, and its second fails.
+        await Assert.ThrowsAsync<EtcdException>(() => UpdateAsync("newer"));
+        await key.WaitUntilAsync(_ => false, default).WaitAsync(s_limit);
+
+        Task UpdateAsync(string value) => key.PutAsync(value, _ => true, read: null, default);
     }
 
     private static async Task<TestMember> RestoreAsync(Relay relay, Func<EtcdClient, Task> fill)
