@@ -50,6 +50,11 @@ public sealed record MemberOptions
     /// </summary>
     internal Func<ulong, ClusterView, Lineage?, Task<Version>>? Opened { get; init; }
 
+    /// <summary>
+    /// Called like <see cref="Opened"/>, when the member has published itself and serves no client yet. An error ends the member.
+    /// </summary>
+    internal Func<ulong, ClusterView, Lineage?, CancellationToken, Task<Exception?>>? Published { get; init; }
+
     public bool ForceNewCluster { get; init; }
 
     /// <summary>The etcd minor version that the member announces, and whose formats it writes.</summary>

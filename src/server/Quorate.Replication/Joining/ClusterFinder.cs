@@ -28,16 +28,19 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     private int _turn;
 
     /// <summary>Returns the answers of all members at the URLs, and why the other addresses gave none.</summary>
+    /// <param name="ownUrls">The client URLs of this member, if it must not ask itself.</param>
     public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
-        CancellationToken cancellation, TimeSpan? timeout = null)
+        CancellationToken cancellation, IReadOnlyList<string>? ownUrls = null)
     {
         HashSet<JoinEndpoint> failed = ++_looks % PatientLooks == 0 ? [] : _failed;
         Outcome<MemberListing>[] outcomes = await Outcome<MemberListing>.OfAllAsync(network, urls, endpoint =>
-            network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : timeout ?? s_timeout,
-                cancellation), cancellation).ConfigureAwait(false);
+        {
+            endpoint.ThrowIfAmong(ownUrls ?? []);
+            return network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : s_timeout,
+                cancellation);
+        }, cancellation).ConfigureAwait(false);
         List<MemberListing> answers = [.. outcomes.Select(each => each.Answer).OfType<MemberListing>()];
-        _failed = answers.Count == 0 || timeout is not null ? []
-            : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
+        _failed = answers.Count == 0 ? [] : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
         return (answers, [.. outcomes.Where(each => each.Answer is null)]);
     }
 

@@ -1,8 +1,27 @@
+using Grpc.Core;
+
 namespace Quorate.Replication.Joining;
 
 /// <summary>The client port of one member.</summary>
 /// <param name="Address">One IP address of the URL's host name; null if the URL has no host name.</param>
 internal sealed record JoinEndpoint(string Url, string? Address = null)
 {
+    /// <summary>Returns null for a Unix socket.</summary>
+    public static Uri? Parse(string url) =>
+        Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https" ? uri : null;
+
+    /// <summary>Whether one of the URLs names this endpoint, by its host name or its address.</summary>
+    public bool IsAmong(IEnumerable<string> urls) =>
+        urls.Any(url => url == Url || (Parse(url) is { } uri && uri.DnsSafeHost == Address && uri.Port == Parse(Url)?.Port));
+
+    /// <summary>A member that is starting would wait in vain for its own port.</summary>
+    public void ThrowIfAmong(IEnumerable<string> ownUrls)
+    {
+        if (IsAmong(ownUrls))
+        {
+            throw new EtcdException(StatusCode.Unavailable, "it is this member");
+        }
+    }
+
     public override string ToString() => Address is null ? Url : $"{Url} ({Address})";
 }

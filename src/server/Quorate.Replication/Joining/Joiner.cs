@@ -53,6 +53,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             start = _options with
             {
                 Opened = (id, cluster, lineage) => PrepareRestartAsync(finder, split, id, cluster, lineage, cancellation),
+                Published = split.CheckBeforeServingAsync,
             };
         }
         else
@@ -261,10 +262,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         var file = new VersionFile(_options);
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
-        List<MemberListing> answers = await split.CheckStartAsync(id, cluster, lineage, cancellation).ConfigureAwait(false);
+        Sighting[] others = await split.CheckStartAsync(id, cluster, lineage, cancellation).ConfigureAwait(false);
 
         // The data directory may be lost while the log in --wal-dir is left.
-        if (cluster.Members.Count <= 1 && (stored ?? file.Read()) is null && answers is [{ Sender: { } voter }, ..]
+        if (cluster.Members.Count <= 1 && (stored ?? file.Read()) is null && others is [var other, ..]
+            && other.Cluster.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
             && await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
         {
             file.Write(told);
@@ -285,7 +287,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private async Task CheckNoCloneAsync(ClusterFinder finder, ClusterMember own, ulong clusterId, CancellationToken cancellation)
     {
         // The original may have changed its client URLs since the copy was made.
-        (List<MemberListing> answers, _) = await finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
+        // A cloned host can have the same ones, so only an address that the directory does not know is surely this process.
+        (List<MemberListing> answers, _) = await finder
+            .AskAllAsync(settings.Urls, cancellation, [.. _options.ClientUrls.Except(own.ClientUrls)]).ConfigureAwait(false);
         IEnumerable<string> urls = answers.SelectMany(answer => answer.Members).Where(member => member.Id == own.Id)
             .SelectMany(member => member.ClientUrls).Union(own.ClientUrls).Except(settings.Urls);
         answers.AddRange((await finder.AskAllAsync(urls, cancellation).ConfigureAwait(false)).Answers);

@@ -1,85 +1,89 @@
+using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Replication.Joining;
 
 /// <summary>
 /// Keeps a member with data from bringing its cluster up while another one runs at the URLs of --join, as after a restore that
-/// some hosts have missed. It never refuses a member whose own cluster has a leader.
+/// some hosts have missed. It looks before the member starts, and again before it serves clients. By then its peer port responds,
+/// so of two clusters that start together, at least one finds the other. It lets a member join its own cluster if that serves.
 /// </summary>
 internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
-    /// <summary>Members that start together wait this long for each other. The second look finds a slower cluster.</summary>
+    /// <summary>A cold start waits this long for a host that is down, or not yet started.</summary>
     private static readonly TimeSpan s_briefTimeout = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
     /// <summary>For the question that spares an ordinary restart all others. Before a refusal, it is asked again.</summary>
     private static readonly TimeSpan s_shortcutTimeout = TimeSpan.FromMilliseconds(300);
 
-    private readonly ClusterFinder _finder = new(network, transport);
-    private bool _needsSecondLook;
+    private readonly Lookout _lookout = new(settings, options, network, transport);
 
-    private IEnumerable<string> Urls => settings.Urls.Except(options.ClientUrls);
+    /// <summary>The file with the endpoint and the description of a restored cluster for which this member was refused.</summary>
+    private readonly string _rivalPath = $"{options.DataDirectory}/member/other-cluster";
+    private bool _mayRevive;
 
-    /// <summary>Throws if the member must not start. Returns the responses at the URLs of --join, if it had to ask.</summary>
-    public async Task<List<MemberListing>> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage,
+    /// <summary>Throws if the member must not start. Returns the members at the URLs of --join, if it had to look.</summary>
+    public async Task<Sighting[]> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage, CancellationToken cancellation)
+    {
+        var own = new Identity(id, view, lineage);
+        _mayRevive = own.IsAlone || !await IsServingAsync(own, s_shortcutTimeout, cancellation).ConfigureAwait(false);
+        Outcome<Sighting>[] seen = _mayRevive ? await LookAsync(own, cancellation).ConfigureAwait(false) : [];
+        return await JudgeAsync(own, seen, cancellation).ConfigureAwait(false) is { } refusal ? throw refusal
+            : [.. seen.Select(each => each.Answer).OfType<Sighting>()];
+    }
+
+    /// <summary>Returns why a member that has a leader now must serve no clients; null if it may.</summary>
+    public async Task<Exception?> CheckBeforeServingAsync(ulong id, ClusterView view, Lineage? lineage,
         CancellationToken cancellation)
     {
         var own = new Identity(id, view, lineage);
-        if (!own.IsAlone && await HasLeaderAsync(own, s_shortcutTimeout, cancellation).ConfigureAwait(false))
-        {
-            return [];
-        }
-
-        _needsSecondLook = true;
-        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
-            await _finder.AskAllAsync(Urls, cancellation, own.IsAlone ? null : s_briefTimeout).ConfigureAwait(false);
-        if ((await FindRefusalAsync(own, answers, cancellation).ConfigureAwait(false)
-            ?? await FindBehindLoginAsync(own, failures, cancellation).ConfigureAwait(false)) is { } refusal)
-        {
-            _needsSecondLook = false;
-            return await HasLeaderAsync(own, timeout: null, cancellation).ConfigureAwait(false) ? answers : throw refusal;
-        }
-
-        return answers;
+        return !_mayRevive ? null
+            : await JudgeAsync(own, await LookAsync(own, cancellation).ConfigureAwait(false), cancellation).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Clusters that start at the same time do not find each other before they serve, so they look again then. Returns why a
-    /// member that has become ready must stop; null if it may run.
+    /// Finds a cluster that has started at the same time, and whose peer port could not be found, or was too slow. Returns why a
+    /// member that serves must stop; null if it may run.
     /// </summary>
     public async Task<BootstrapException?> LookAgainAsync(Member member)
     {
         var own = new Identity(member.Id, member.Cluster, member.Lineage);
-        if (!_needsSecondLook && !own.IsAlone)
+        if (!_mayRevive && !own.IsAlone)
         {
             return null;
         }
 
-        _needsSecondLook = false;
-        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
-            await _finder.AskAllAsync(Urls, member.Ending).ConfigureAwait(false);
-
-        // The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
-        return own.IsAlone && answers.Find(answer => answer.Sender?.Id == member.Id
-            && !answer.Members.Any(each => each.ClientUrls.Intersect(options.ClientUrls).Any())) is { } twin
-            ? TwoClusters(own, twin.Endpoint, Describe(twin.ClusterId, lineage: null))
-            : await FindRefusalAsync(own, answers, member.Ending).ConfigureAwait(false)
-                ?? await FindBehindLoginAsync(own, own.IsAlone ? [] : failures, member.Ending).ConfigureAwait(false);
+        _mayRevive = false;
+        Sighting[] serving = [.. (await _lookout.LookAsync(own.View, s_timeout, member.Ending).ConfigureAwait(false))
+            .Select(each => each.Answer).OfType<Sighting>().Where(each => !each.IsStarting)];
+        return await FindRivalAsync(own, serving, member.Ending).ConfigureAwait(false) is { } rival
+            ? TwoClusters(own, rival.Endpoint, Describe(rival)) : null;
     }
+
+    private static string Describe(Sighting other) => Describe(other.Cluster.ClusterId, other.Cluster.Lineage);
 
     private static string Describe(ulong clusterId, Lineage? lineage) =>
         lineage is null ? $"cluster {clusterId:x}" : $"cluster {clusterId:x} (lineage {lineage})";
 
-    /// <summary>Whether another voter knows a leader, or may. If not, this start could revive an abandoned cluster.</summary>
-    private async Task<bool> HasLeaderAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
+    private Task<Outcome<Sighting>[]> LookAsync(Identity own, CancellationToken cancellation) =>
+        _lookout.LookAsync(own.View, own.IsFreshRestore ? s_timeout : s_briefTimeout, cancellation);
+
+    /// <summary>Whether another voter serves, or may. If not, this start could revive an abandoned cluster.</summary>
+    private async Task<bool> IsServingAsync(Identity own, TimeSpan? timeout, CancellationToken cancellation)
     {
         List<Task<RemoteCluster?>> asked = [.. own.View.Voters.Where(voter => voter.Id != own.Id)
             .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, timeout))];
         while (asked.Count > 0)
         {
-            if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Report: null or { KnowsLeader: true } } answer
+            if (await asked.TakeFirstAsync().ConfigureAwait(false)
+                is { Report: null or { KnowsLeader: true, IsStarting: false } } answer
                 && answer.IsOf(own.View.ClusterId, own.Lineage))
             {
                 return true;
@@ -89,67 +93,107 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
         return false;
     }
 
-    private async Task<BootstrapException?> FindRefusalAsync(Identity own, List<MemberListing> answers,
-        CancellationToken cancellation)
+    private async Task<BootstrapException?> JudgeAsync(Identity own, Outcome<Sighting>[] seen, CancellationToken cancellation)
     {
-        Lineage?[] lineages = await _finder.AskLineagesAsync(answers, cancellation).ConfigureAwait(false);
-        foreach ((MemberListing other, Lineage? lineage) in answers.Zip(lineages))
+        Sighting? rival = await FindRivalAsync(own, seen.Select(each => each.Answer).OfType<Sighting>(), cancellation)
+            .ConfigureAwait(false);
+        BootstrapException? refusal = rival is not null ? TwoClusters(own, rival.Endpoint, Describe(rival))
+            : FindBehindLogin(own, seen) ?? await FindSilentRivalAsync(own, seen, cancellation).ConfigureAwait(false);
+        if (refusal is not null && await IsServingAsync(own, timeout: null, cancellation).ConfigureAwait(false))
         {
-            if (own.DiffersFrom(other.ClusterId, lineage) && Competes(own, other, lineage)
-                && !await GivesWayAsync(own, other, lineage, cancellation).ConfigureAwait(false))
+            (refusal, _mayRevive) = (null, false);
+        }
+
+        if (refusal is not null && !own.IsAlone && rival is { Cluster.Lineage.IsRebuilt: true })
+        {
+            options.Files.WriteLines(_rivalPath, $"{rival.Endpoint}", Describe(rival));
+        }
+        else if (refusal is null && options.Files.FileExists(_rivalPath))
+        {
+            options.Files.Delete(_rivalPath);
+            options.Files.SyncDirectory(DurableDirectories.ParentOf(_rivalPath));
+        }
+
+        return refusal;
+    }
+
+    private async Task<Sighting?> FindRivalAsync(Identity own, IEnumerable<Sighting> others, CancellationToken cancellation)
+    {
+        foreach (Sighting other in others)
+        {
+            if ((own.DiffersFrom(other.Cluster.ClusterId, other.Cluster.Lineage) || IsTwin(own, other)) && Competes(own, other)
+                && !(MayGiveWay(own, other) && await LacksQuorumAsync(other, cancellation).ConfigureAwait(false)))
             {
-                return TwoClusters(own, other.Endpoint, Describe(other.ClusterId, lineage));
+                return other;
             }
         }
 
         return null;
     }
 
-    /// <summary>Finds another cluster that does not list its members, because this member cannot log in.</summary>
-    private async Task<BootstrapException?> FindBehindLoginAsync(Identity own, List<Outcome<MemberListing>> failures,
+    /// <summary>
+    /// The clusters that etcd's default flags make have the same ids and peer URLs, and differ only in their client URLs.
+    /// </summary>
+    private bool IsTwin(Identity own, Sighting other) => own.IsAlone && other.Cluster.Members is [var only] && only.Id == own.Id
+        && !only.ClientUrls.Intersect(options.ClientUrls).Any();
+
+    /// <summary>A fresh restore has no peers, and the empty members that wait for it ask for no login.</summary>
+    private BootstrapException? FindBehindLogin(Identity own, Outcome<Sighting>[] seen) =>
+        own.IsFreshRestore && Array.Find(seen, each => each.Error is JoinFlagException { NeedsLogin: true }) is { } locked
+            ? TwoClusters(own, locked.Endpoint, "a cluster that requires a login") : null;
+
+    /// <summary>Service managers restart a refused member, which must not take over while the restored one reboots.</summary>
+    private async Task<BootstrapException?> FindSilentRivalAsync(Identity own, Outcome<Sighting>[] seen,
         CancellationToken cancellation)
     {
-        if (failures.Find(each => each.Error is JoinFlagException { NeedsLogin: true }) is not { } locked)
+        if (own.IsAlone || options.Files.ReadLines(_rivalPath) is not [string place, string rival, ..]
+            || Array.Find(seen, each => $"{each.Endpoint}" == place) is not { Answer: null, Endpoint: var silent })
         {
             return null;
         }
 
-        // Peer ports need no login. A fresh restore has no peers, and the empty members that wait for it ask for none.
-        RemoteCluster?[] peers = await Task.WhenAll(own.View.Voters.Where(voter => voter.Id != own.Id)
-            .Select(voter => transport.AskAsync(voter.PeerUrls, cancellation, s_briefTimeout))).ConfigureAwait(false);
-        bool isOther = own.IsFreshRestore || peers.Any(peer => peer is { Lineage.IsRebuilt: true, Report.KnowsLeader: true }
-            && own.DiffersFrom(peer.ClusterId, peer.Lineage));
-        return isOther ? TwoClusters(own, locked.Endpoint, "a cluster that requires a login") : null;
+        Outcome<WaitingMember> emptied =
+            await Outcome<WaitingMember>.OfAsync(silent, at => network.DescribeAsync(at, cancellation)).ConfigureAwait(false);
+        return emptied.Answer is not null ? null
+            : TwoClusters(own, silent, $"{rival} when it last responded; if that cluster is gone for good, delete {_rivalPath}");
     }
 
     /// <summary>
     /// A cluster of one may be left over from a start without --join, so it yields to any other. A larger one must still start
     /// if an outdated URL of --join leads to an unrelated cluster.
     /// </summary>
-    private bool Competes(Identity own, MemberListing other, Lineage? lineage) => own.IsAlone || lineage is { IsRebuilt: true }
-        || other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
+    private bool Competes(Identity own, Sighting other) =>
+        own.IsAlone || other.Cluster.Lineage is { IsRebuilt: true } || other.Lists(options.PeerUrls);
 
-    /// <summary>
-    /// Members that a recovery has left without a quorum stop as soon as they call the recovered one. And a restored cluster that
-    /// has grown again is not held down by a leftover without a quorum, whose peers cannot start beside it.
-    /// </summary>
-    private async Task<bool> GivesWayAsync(Identity own, MemberListing other, Lineage? lineage, CancellationToken cancellation)
+    /// <summary>Whether another cluster is no obstacle as long as it has no quorum.</summary>
+    private bool MayGiveWay(Identity own, Sighting other)
     {
-        bool isEstablished = own is { IsAlone: false, Lineage: { IsRebuilt: true, IsComplete: true } };
-        if (!isEstablished && (own.Lineage?.Replaces(lineage) != true || other.Members.All(member => member.Id != own.Id)))
-        {
-            return false;
-        }
-
-        try
-        {
-            await _finder.ListAsync([other], cancellation).ConfigureAwait(false);
-            return false;
-        }
-        catch (WaitException)
+        // The members that a recovery has left behind stop as soon as they call the recovered one.
+        if (own.Lineage?.Replaces(other.Cluster.Lineage) == true && other.Cluster.Members.Any(member => member.Id == own.Id))
         {
             return true;
         }
+
+        // A cluster that has taken a host from this one, and does not know this member, is the newer one.
+        bool isSuccessor = other.Cluster.Lineage is { IsRebuilt: true } && !other.Lists(options.PeerUrls)
+            && own.View.Sorted.Any(member => member.PeerUrls.Intersect(other.PeerUrls).Any());
+
+        // A member that is starting looks before it serves. The peers of any other leftover cannot start beside a restore.
+        bool hasGrown = own is { IsAlone: false, Lineage: { IsRebuilt: true, IsComplete: true } };
+        return !isSuccessor && !own.IsFreshRestore && (other.IsStarting || hasGrown);
+    }
+
+    private async Task<bool> LacksQuorumAsync(Sighting other, CancellationToken cancellation)
+    {
+        if (other.Cluster.Report is { KnowsLeader: false } or { IsStarting: true })
+        {
+            return !other.Cluster.Report.KnowsLeader;
+        }
+
+        Outcome<MemberListing> read = await Outcome<MemberListing>
+            .OfAsync(other.Endpoint, at => network.ListAsync(at, isLinearizable: true, s_timeout, cancellation))
+            .ConfigureAwait(false);
+        return read.Error is not (null or JoinFlagException);
     }
 
     private BootstrapException TwoClusters(Identity own, JoinEndpoint endpoint, string other) =>

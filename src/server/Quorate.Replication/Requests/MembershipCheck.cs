@@ -106,9 +106,12 @@ internal sealed class MembershipCheck(MemberContext local)
     private EtcdException? CheckOwnUrl(ClusterView view, ClusterMember added) =>
         _options.StrictReconfigCheck && view.Voters is [var own] && own.Id == local.Id && own.PeerUrls.AreOnLoopback()
         && !_options.PeerUrls.AreOnLoopback() && !added.PeerUrls.AreOnLoopback()
+        && !added.PeerUrls.Select(HostOf).Intersect(_options.PeerUrls.Select(HostOf)).Any()
             ? new EtcdException(StatusCode.FailedPrecondition, $"etcdserver: the new member could not reach {own.Label}; first "
                 + $"run `etcdctl member update {own.HexId} --peer-urls={string.Join(',', _options.PeerUrls)}`")
             : null;
+
+    private static string HostOf(string url) => url[..Math.Max(url.LastIndexOf(':'), 0)];
 
     /// <summary>
     /// Checks a rule with the voters that respond now. One that is suspended or waits for free space still counts as connected.

@@ -21,14 +21,10 @@ internal sealed class CarelessRun : IRun
     private static readonly TimeSpan s_timeToReport = TimeSpan.FromSeconds(8);
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(120);
 
-    /// <summary>Clusters that start at the same time find each other only once they serve.</summary>
-    private static readonly TimeSpan s_timeToNotice = TimeSpan.FromSeconds(1);
-
     private readonly Site _site;
     private readonly Random _random;
     private readonly bool _usesJoin;
     private readonly CarelessOperator _operator;
-    private TimeSpan _lastUndivided;
 
     /// <inheritdoc cref="JoiningRun(int, TextWriter)"/>
     public CarelessRun(int seed, TextWriter? lines)
@@ -179,8 +175,7 @@ internal sealed class CarelessRun : IRun
 
             int quorums = Hosts.Where(host => host.IsServing && !host.Member!.IsLearner).GroupBy(LineageOf)
                 .Count(side => side.Any(host => side.Count() > host.Member!.Cluster.Voters.Length / 2));
-            _lastUndivided = quorums > 1 ? _lastUndivided : World.Now;
-            Require(World.Now - _lastUndivided <= s_timeToNotice, "the hosts serve two clusters");
+            Require(quorums <= 1, "the hosts serve two clusters");
             foreach (Machine host in Hosts.Except(_operator.Stopped).Where(host => !host.IsUp && _random.Chance(0.02)))
             {
                 Take(host.StartIfDown);

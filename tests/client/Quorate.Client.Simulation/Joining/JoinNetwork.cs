@@ -30,10 +30,10 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
 
     public Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation) =>
         Task.FromResult<IReadOnlyList<JoinEndpoint>>(url == Site.CommonUrl
-            ? [.. site.Hosts.Select(host => new JoinEndpoint(url, host.ClientUrl))]
+            ? [.. site.Hosts.Select(host => new JoinEndpoint(host.ClientUrl))]
             : [new JoinEndpoint(url)]);
 
-    public bool IsOnOtherHost(JoinEndpoint endpoint) => (endpoint.Address ?? endpoint.Url) != own.ClientUrl;
+    public bool IsOnOtherHost(JoinEndpoint endpoint) => endpoint.Url != own.ClientUrl;
 
     public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
         throw new NotSupportedException("the simulated cluster has no authentication");
@@ -89,7 +89,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
 
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, string request, TimeSpan timeout, Func<Machine, Task<T>> serve)
     {
-        string port = (endpoint.Address ?? endpoint.Url).Split(':')[^1];
+        string port = endpoint.Url.Split(':')[^1];
         Machine callee = site.Etcd.Machines[int.Parse(port, CultureInfo.InvariantCulture) - Machine.FirstClientPort];
         (var result, int incarnation) = (new TaskCompletionSource<T>(), callee.Incarnation);
         World.Scheduler.After(timeout, () => Complete(() => result.TrySetException(Unavailable("no response"))));

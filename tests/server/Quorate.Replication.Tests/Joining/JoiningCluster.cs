@@ -23,6 +23,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
+    /// <summary>Whether client ports list no members, as without a login.</summary>
+    public bool HidesLists { get; set; }
+
     /// <summary>
     /// A machine that waits to join a cluster can be asked for its status. Such status requests block until this task completes.
     /// </summary>
@@ -77,7 +80,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
             CancellationToken cancellation)
         {
-            Member member = Reach(endpoint);
+            Member member = all.HidesLists ? throw Unreachable() : Reach(endpoint);
             if (isLinearizable)
             {
                 await member.ReadBarrierAsync(cancellation);

@@ -30,6 +30,8 @@ public sealed class LeftoverClusterTests
         Exception?[] failures = [.. starts.Select(start => start.Exception?.InnerException ?? cluster.Wait(start).Failure)];
         Assert.InRange(failures.Count(failure => failure is null), 0, 1);
         Assert.All(failures.OfType<Exception>(), failure => Assert.StartsWith("there are two clusters", failure.Message));
-        Assert.Empty(joining.Requests);
+
+        // Only a survivor corrects its own peer URL.
+        Assert.Equal(haveSameIds && failures.Contains(null) ? ["update"] : [], joining.Requests);
     }
 }

@@ -41,6 +41,46 @@ public sealed class RestoreMistakeTests
     }
 
     [Fact]
+    public void A_restore_on_a_new_host_does_not_start_beside_a_cluster_that_hides_its_members()
+    {
+        Bootstrap(_cluster.Machines);
+        _joining.HidesLists = true;
+        VirtualMember host = _cluster.AddMachine("d");
+        RestoreAlone(host);
+        AssertRefused(host);
+    }
+
+    [Fact]
+    public void Refused_members_stay_down_while_the_restored_host_is_off_but_start_once_it_is_empty()
+    {
+        Members_that_missed_a_restore_do_not_start_beside_it();
+        _cluster[0].Stop();
+        _cluster[0].IsConnected = false;
+        _cluster.Machines[1..].ForEach(AssertRefused);
+
+        (_cluster[0].Disk, _cluster[0].IsConnected) = (new SimulatedDisk(2), true);
+        Task<Member>[] starts = [.. _cluster.Machines.Select(machine => _joining.Start(machine))];
+        _joining.Finish(_cluster[0], starts[0]);
+        Assert.Equal(3, _cluster[0].Running.Cluster.Voters.Length);
+    }
+
+    [Fact]
+    public void An_earlier_restore_does_not_take_over_while_a_later_one_lacks_its_quorum()
+    {
+        RestoreAlone(_cluster[0]);
+        _cluster.Machines.ForEach(machine => _joining.Join(machine));
+        _cluster.Machines.ForEach(machine => machine.Stop());
+        RestoreAlone(_cluster[0]);
+        _joining.Join(_cluster[0]);
+        VirtualMember host = _cluster.AddMachine("d");
+        _joining.Join(host);
+        host.Stop();
+        _cluster.Until(() => _cluster[0].Running.LeaderId == 0);
+
+        AssertRefused(_cluster[1]);
+    }
+
+    [Fact]
     public void A_leftover_without_a_leader_does_not_let_its_peer_revive_the_old_cluster()
     {
         Bootstrap(_cluster.Machines);

@@ -178,9 +178,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
         CancellationToken cancellation) =>
-        Task.FromResult(peerUrls.Select(url => _network.Reach(machine.Number, Machine.NumberOf(url)))
+        Task.FromResult(peerUrls.Select(url => _network.Reach(machine.Number, NumberOf(url)))
             .Select(peer => peer is { IsPaused: false } ? peer.Describe(Member?.Id) : null)
             .FirstOrDefault(answer => answer is not null));
+
+    /// <summary>Also accepts the peer URL that this machine derives from the client URL of another one.</summary>
+    private int NumberOf(string url) => url.StartsWith("http://127.", StringComparison.Ordinal)
+        ? machine.Number + new Uri(url).Port - new Uri(machine.Url).Port : Machine.NumberOf(url);
 
     TimeSpan? IPeerTransport.SinceLastContact(ulong id) =>
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
