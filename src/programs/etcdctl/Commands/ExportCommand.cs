@@ -4,6 +4,7 @@ using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol.KeyValues;
 using Quorate.Tools.Undo;
 
@@ -27,14 +28,19 @@ internal static class ExportCommand
         var live = new LivePrefix(client, prefix);
         long revision = context.Flags.Get(s_revision) is > 0 and var given ? given
             : (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
-        using OutputFile? file = context.Flags.Get(s_out) is not "-" and var path ? new OutputFile(path) : null;
+        string path = context.Flags.Get(s_out);
+
+        // An interrupted export must remove its partial file.
+        using Signals? signals = path == "-" ? null : new Signals();
+        using OutputFile? file = path == "-" ? null : new OutputFile(path);
 
         // Windows PowerShell decodes redirected output with the console's code page, which only ASCII survives.
         var writer = new ExportWriter(file?.Writer ?? context.Terminal.Output, prefix,
             isAscii: file is null && OperatingSystem.IsWindows());
         try
         {
-            await foreach (KeyValue pair in live.ReadAsync(revision, mayAdvance: false, default).ConfigureAwait(false))
+            await foreach (KeyValue pair in live.ReadAsync(revision, mayAdvance: false, signals?.Token ?? default)
+                .ConfigureAwait(false))
             {
                 writer.Add(pair);
             }

@@ -2,7 +2,6 @@ using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
-using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Tools;
 using Quorate.Transport.Issuing;

@@ -18,6 +18,7 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
 
     private const int ShrinkFactor = 16;
     private const int MaxPageKeys = 1000;
+    private const int MaxCountedKeys = 10 * MaxPageKeys;
     private const int PageBytes = 2 << 20;
     private const int MaxAttempts = 20;
 
@@ -54,12 +55,17 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>Reads the keys at a revision in their order. The number of keys in a page adapts to their size.</summary>
+    /// <remarks>
+    /// For each page, Go etcd counts all keys up to the end of the range, which takes quadratic time overall. So while many keys
+    /// remain, the range ends with a longer prefix of the last key, and it widens again when that prefix has been read.
+    /// </remarks>
     /// <param name="mayAdvance">After a compaction of the revision, read the remaining keys as they are then.</param>
     /// <exception cref="EtcdCompactedException">The revision is compacted.</exception>
     public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
         var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = 1 };
+        var widerEnds = new Stack<ByteString>();
         while (true)
         {
             RangeResponse page;
@@ -83,12 +89,25 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
                 yield return pair;
             }
 
+            request.Key = page.Kvs is [.., var last] ? ByteString.CopyFrom([.. last.Key.Span, 0]) : request.Key;
             if (!page.More)
             {
-                yield break;
+                if (widerEnds.Count == 0)
+                {
+                    yield break;
+                }
+
+                request.RangeEnd = widerEnds.Pop();
+                continue;
             }
 
-            request.Key = ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]);
+            int length = prefix.Length + widerEnds.Count + 1;
+            if (page.Count > MaxCountedKeys && length <= request.Key.Length)
+            {
+                widerEnds.Push(request.RangeEnd);
+                request.RangeEnd = KeyRange.Prefix(EtcdBytes.Of(ByteString.CopyFrom(request.Key.Span[..length]))).End;
+            }
+
             request.Limit = Math.Clamp(request.Limit * PageBytes / page.CalculateSize(), 1,
                 Math.Min(2 * request.Limit, MaxPageKeys));
         }
