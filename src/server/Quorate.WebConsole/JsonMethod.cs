@@ -12,22 +12,9 @@ internal sealed class JsonMethod(MethodDescriptor descriptor)
 {
     private static readonly Marshaller<byte[]> s_bytes = new(bytes => bytes, bytes => bytes);
 
-    private static readonly FileDescriptor[] s_files =
-    [
-        RpcReflection.Descriptor, Protocol.Locks.LockReflection.Descriptor, Protocol.Elections.ElectionReflection.Descriptor,
-        Protocol.Tenants.LimitsReflection.Descriptor, Protocol.Observing.CallsReflection.Descriptor,
-        Protocol.SpaceUse.SpaceReflection.Descriptor,
-    ];
-
-    private static readonly string[] s_reads =
-    [
-        "Range", "Watch", "LeaseTimeToLive", "LeaseLeases", "MemberList", "Status", "Hash", "HashKV", "Snapshot", "AuthStatus",
-        "UserGet", "UserList", "RoleGet", "RoleList", "Leader", "Observe", "LimitList", "CallList", "CallLoad", "SpaceUsage",
-    ];
-
-    private static readonly Dictionary<string, JsonMethod> s_byPath = s_files.SelectMany(file => file.Services)
+    private static readonly Dictionary<string, JsonMethod> s_byPath = RpcMethod.Files.SelectMany(file => file.Services)
         .SelectMany(service => service.Methods).Select(method => new JsonMethod(method))
-        .SelectMany(method => GatewayRoutes.Paths.GetValueOrDefault(method.Grpc.FullName, []), (method, path) => (path, method))
+        .SelectMany(method => RpcMethod.All[method.Grpc.FullName].Paths, (method, path) => (path, method))
         .ToDictionary();
 
     public Method<byte[], byte[]> Grpc { get; } = new(descriptor switch
@@ -38,7 +25,7 @@ internal sealed class JsonMethod(MethodDescriptor descriptor)
     }, descriptor.Service.FullName, descriptor.Name, s_bytes, s_bytes);
 
     /// <summary>Whether it is known to change nothing, whatever its request.</summary>
-    public bool IsRead => s_reads.Contains(descriptor.Name);
+    public bool IsRead => RpcMethod.All[Grpc.FullName].Effect is RpcEffect.Read or RpcEffect.Copy;
 
     /// <exception cref="EtcdException">There is no such method, or it may write although the console is read-only.</exception>
     public static JsonMethod Find(string path, bool isReadOnly)

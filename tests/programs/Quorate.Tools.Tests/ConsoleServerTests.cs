@@ -2,7 +2,7 @@ using System.Net;
 using Quorate.Client;
 using Quorate.Client.Tests;
 using Quorate.Etcdctl.Browser;
-using Quorate.Protocol.Json;
+using Quorate.Protocol;
 using Quorate.WebConsole;
 
 namespace Quorate.Tools.Tests;
@@ -14,8 +14,8 @@ public sealed class ConsoleServerTests
     private readonly FakeEtcd _etcd = new();
 
     [Fact]
-    public void Every_path_of_the_gateway_has_its_method() => Assert.All(GatewayRoutes.Paths, route =>
-        Assert.All(route.Value, path => Assert.Equal(route.Key, JsonMethod.Find(path, isReadOnly: false).Grpc.FullName)));
+    public void Every_path_of_the_gateway_has_its_method() => Assert.All(RpcMethod.All, route =>
+        Assert.All(route.Value.Paths, path => Assert.Equal(route.Key, JsonMethod.Find(path, isReadOnly: false).Grpc.FullName)));
 
     [Fact]
     public Task Only_requests_with_the_token_from_the_own_origin_reach_the_cluster() => ServeAsync(false, async http =>

@@ -5,21 +5,8 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 namespace Quorate.Server.Recording;
 
 /// <summary>Decides which calls of one method are worth a record.</summary>
-internal sealed class CallClassifier(string method)
+internal sealed class CallClassifier(RpcEffect effect)
 {
-    private readonly bool _isLogin = method == "Authenticate";
-
-    private readonly CallKinds _intent = method switch
-    {
-        "Put" or "DeleteRange" or "LeaseGrant" or "LeaseRevoke" or "Lock" or "Unlock" or "Campaign" or "Proclaim" or "Resign" =>
-            CallKinds.Write,
-        "Compact" or "Defragment" or "Snapshot" or "MoveLeader" or "Alarm" or "Downgrade" or "LimitSet" or "LimitDelete"
-            or "MemberAdd" or "MemberRemove" or "MemberUpdate" or "MemberPromote" or "AuthEnable" or "AuthDisable"
-            or "UserAdd" or "UserDelete" or "UserChangePassword" or "UserGrantRole" or "UserRevokeRole"
-            or "RoleAdd" or "RoleDelete" or "RoleGrantPermission" or "RoleRevokePermission" => CallKinds.Admin,
-        _ => CallKinds.None,
-    };
-
     /// <summary>Whether a change can take effect although its call has ended in this way.</summary>
     public static bool IsUncertain(Status status) =>
         status.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unavailable;
@@ -55,12 +42,14 @@ internal sealed class CallClassifier(string method)
         TxnRequest when Array.Exists(keys, static each => each.Action != Action.Read) => CallKinds.Write,
         AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => CallKinds.None,
         DowngradeRequest { Action: DowngradeRequest.Types.DowngradeAction.Validate } => CallKinds.None,
-        _ => _intent,
+        _ when effect == RpcEffect.Write => CallKinds.Write,
+        _ when effect is RpcEffect.Admin or RpcEffect.Copy => CallKinds.Admin,
+        _ => CallKinds.None,
     };
 
     private bool IsRefusal(Status status) =>
         status.StatusCode is StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.ResourceExhausted
         || EtcdErrors.KindOf(status.Detail) is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied
             or EtcdErrorKind.InvalidAuthToken or EtcdErrorKind.AuthOldRevision
-        || (_isLogin && status.StatusCode is StatusCode.InvalidArgument or StatusCode.Unknown);
+        || (effect == RpcEffect.Login && status.StatusCode is StatusCode.InvalidArgument or StatusCode.Unknown);
 }

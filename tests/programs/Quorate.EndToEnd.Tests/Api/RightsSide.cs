@@ -5,7 +5,6 @@ using Grpc.Net.Client;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
-using Quorate.Protocol.Json;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
@@ -80,7 +79,7 @@ internal sealed class RightsSide : IDisposable
     public async Task<string> AskAsync(string caller, string method, IMessage request)
     {
         string answer = await CallAsync(caller, method, request);
-        foreach (string path in GatewayRoutes.Paths.GetValueOrDefault($"/{method}") ?? [])
+        foreach (string path in RpcMethod.All.GetValueOrDefault($"/{method}")?.Paths ?? [])
         {
             string other = await PostAsync(caller, path, request);
             answer = other == answer ? answer : $"{answer}; {path}: {other}";

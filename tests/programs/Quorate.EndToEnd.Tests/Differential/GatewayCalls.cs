@@ -2,7 +2,6 @@ using System.Text.Json;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Grpc.Core;
-using Quorate.Protocol.Json;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
@@ -40,7 +39,7 @@ internal sealed class GatewayCalls(CallInvoker others, HttpClient http) : CallIn
         where TRequest : class
         where TResponse : class
     {
-        using var message = new HttpRequestMessage(HttpMethod.Post, GatewayRoutes.Paths[method.FullName][0])
+        using var message = new HttpRequestMessage(HttpMethod.Post, Protocol.RpcMethod.All[method.FullName].Paths[0])
         {
             Content = new StringContent(s_formatter.Format((IMessage)request)),
         };

@@ -5,7 +5,6 @@ using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
-using Quorate.Protocol.Json;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Services;
@@ -272,9 +271,9 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_gateway_recognizes_every_path_in_GatewayRoutes()
+    public async Task The_gateway_recognizes_every_path_in_the_table_of_methods()
     {
-        foreach (string path in GatewayRoutes.Paths.Values.SelectMany(paths => paths))
+        foreach (string path in RpcMethod.All.Values.SelectMany(method => method.Paths))
         {
             using HttpResponseMessage response = await _server.Http.GetAsync(path);
             Assert.Equal(501, (int)response.StatusCode);

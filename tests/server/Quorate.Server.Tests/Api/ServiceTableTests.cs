@@ -5,7 +5,6 @@ using Google.Protobuf.Reflection;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
-using Quorate.Protocol.Json;
 
 namespace Quorate.Server.Tests.Api;
 
@@ -112,16 +111,16 @@ public sealed partial class ServiceTableTests : IAsyncLifetime
     [InlineData(true)]
     public async Task Every_RPC_returns_the_expected_response_over_gRPC_and_through_the_JSON_gateway(bool isJson)
     {
-        HashSet<string> left = [.. s_methods.Keys.Where(method => !isJson || GatewayRoutes.Paths.ContainsKey(method))];
+        HashSet<string> left = [.. s_methods.Keys.Where(method => !isJson || RpcMethod.All[method].Paths.Length > 0)];
         foreach ((string name, string request, string expected) in s_calls)
         {
             string method = s_methods.Keys.Single(each => each.EndsWith($".{name}", StringComparison.Ordinal));
-            if (isJson && !GatewayRoutes.Paths.ContainsKey(method))
+            if (isJson && RpcMethod.All[method].Paths.Length == 0)
             {
                 continue;
             }
 
-            string answer = isJson ? await PostAsync(GatewayRoutes.Paths[method][0], Fill(request))
+            string answer = isJson ? await PostAsync(RpcMethod.All[method].Paths[0], Fill(request))
                 : await CallAsync(s_methods[method], Fill(request));
             Assert.True(WithoutBlanks(answer).Contains(WithoutBlanks(Fill(expected)), StringComparison.Ordinal),
                 $"{name} {Fill(request)} says {answer}");

@@ -141,7 +141,8 @@ public sealed class CallRecordTests : IAsyncLifetime
     [InlineData(StatusCode.PermissionDenied, true, false)]
     public void A_deletion_that_may_have_outlived_its_call_counts_as_one(StatusCode code, bool isProposed, bool counts) =>
         Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed,
-            new CallClassifier("").KindsOf(CallKinds.Write, Accesses.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
+            new CallClassifier(RpcEffect.Write).KindsOf(CallKinds.Write,
+                Accesses.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
                 new Status(code, ""), isApplied: false, isProposed));
 
     [Fact]

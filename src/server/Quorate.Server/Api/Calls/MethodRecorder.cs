@@ -15,16 +15,16 @@ namespace Quorate.Server.Api.Calls;
 internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceContext context)
 {
     private readonly MethodMetrics _metrics = all.Grpc.Method(method.ServiceName, method.Name, method.Type);
-    private readonly CallClassifier _classifier = new(method.Name);
+    private readonly CallClassifier _classifier = new(RpcMethod.All[method.FullName].Effect);
     private readonly string _name = method.Name;
 
     /// <summary>The service counts the events, because it knows their keys.</summary>
     private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
 
     /// <summary>Whether the load is counted message by message, because a call may last for days.</summary>
-    private readonly bool _isLasting = method.Type == MethodType.DuplexStreaming || method.Name is "Observe" or "Watch";
+    private readonly bool _isLasting = RpcMethod.All[method.FullName].IsLasting;
 
-    private readonly bool _waitsForOthers = method.Name is "Lock" or "Campaign";
+    private readonly bool _waitsForOthers = RpcMethod.All[method.FullName].WaitsForOthers;
 
     public bool IsUnary => _metrics.IsUnary;
 

@@ -9,7 +9,6 @@ using Microsoft.AspNetCore.WebUtilities;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Protocol.Json;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Operations;
@@ -247,7 +246,7 @@ internal sealed class JsonGateway
 
         private void Add(IMethod method, Func<MethodRecorder, GatewayMethod> create)
         {
-            if (!services.Offers(method) || !GatewayRoutes.Paths.TryGetValue(method.FullName, out string[]? paths))
+            if (!services.Offers(method) || RpcMethod.All[method.FullName].Paths is not [_, ..] paths)
             {
                 return;
             }
