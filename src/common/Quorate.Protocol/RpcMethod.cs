@@ -63,6 +63,7 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, params strin
         new("/v3electionpb.Election/Resign", RpcEffect.Write, "/v3/election/resign"),
         new("/quoratepb.Calls/CallList", RpcEffect.Read, "/v3/calls/list"),
         new("/quoratepb.Calls/CallLoad", RpcEffect.Read, "/v3/calls/load"),
+        new("/quoratepb.Calls/LockList", RpcEffect.Read, "/v3/calls/locks"),
         new("/quoratepb.Space/SpaceUsage", RpcEffect.Read, "/v3/space/usage"),
         new("/quoratepb.Limits/LimitSet", RpcEffect.Admin, "/v3/limit/set"),
         new("/quoratepb.Limits/LimitDelete", RpcEffect.Admin, "/v3/limit/delete"),

@@ -82,6 +82,10 @@ public sealed partial class AuthStore
     /// <summary>Whether any key can be forbidden to a user. If not, the keys of a lease need not be collected.</summary>
     internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
 
+    /// <summary>Whether the roles of a user without the root role let it read a whole range.</summary>
+    internal bool MayRead(string user, KeyRange range) =>
+        View is var view && view.Users.ContainsKey(user) && view.PermissionsOf(user).MayRead(range, OrdersByEnd());
+
     public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: false);
 
     /// <summary>Returns the range itself if the caller may read it, else its readable parts. Throws if it has none.</summary>

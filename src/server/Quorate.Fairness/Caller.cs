@@ -22,6 +22,16 @@ internal sealed class Caller(string user, EndPoint? remote)
     /// <summary>The IP address and the port; empty for a Unix socket.</summary>
     public string Address => field ??= EndPoint?.ToString() ?? "";
 
+    /// <summary>The host and the user in one text, which all connections of a caller share.</summary>
+    public string Name => field ??= $"{Host} {user}";
+
+    /// <summary>Returns the parts of a <see cref="Name"/>.</summary>
+    public static (string User, string Host) Split(string name)
+    {
+        string[] parts = name.Split(' ', 2);
+        return (parts[1], parts[0]);
+    }
+
     /// <summary>Returns the caller with this name on the same connection.</summary>
     public Caller As(string name) => name == user ? this : new Caller(name, EndPoint);
 }

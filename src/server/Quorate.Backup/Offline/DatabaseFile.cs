@@ -80,7 +80,9 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
             // Nobody else waits for a turn.
         }
 
-        return scan.Finish(backend);
+        SpaceResponse response = scan.Finish(backend);
+        response.Leases = request.Prefix.IsEmpty ? backend.ReadAll(Buckets.Lease).Count() : 0;
+        return response;
     });
 
     /// <summary>Whether the file is a database that is whole and not empty.</summary>

@@ -19,6 +19,8 @@ internal sealed class AccountFinder(Accounts accounts)
 
     public Accounts Accounts => accounts;
 
+    public OpenConnections Open { get; } = new();
+
     /// <summary>The account of all callers without an identity while <see cref="RequiresLogin"/> returns true.</summary>
     public Account Anonymous { get; } = accounts.Create();
 
@@ -61,6 +63,21 @@ internal sealed class AccountFinder(Accounts accounts)
     private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
         http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null);
 
+    private ConnectionAccounts Track(ConnectionAccounts connection, IConnectionCompleteFeature? end)
+    {
+        if (end is not null)
+        {
+            Open.Add(connection);
+            end.OnCompleted(_ =>
+            {
+                Open.Remove(connection);
+                return Task.CompletedTask;
+            }, this);
+        }
+
+        return connection;
+    }
+
     private ConnectionAccounts ConnectionOf(HttpContext http)
     {
         if (http.Features.Get<ConnectionAccounts>() is { } known)
@@ -78,7 +95,7 @@ internal sealed class AccountFinder(Accounts accounts)
         {
             if (!items.TryGetValue(this, out object? connection))
             {
-                items[this] = connection = Connect(http);
+                items[this] = connection = Track(Connect(http), http.Features.Get<IConnectionCompleteFeature>());
             }
 
             return (ConnectionAccounts)connection!;

@@ -18,6 +18,9 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
     /// <summary>The account for calls without a valid token, and for the connection's own buffers.</summary>
     public Account Own => WithoutToken.Account;
 
+    /// <summary>Who has last presented a valid token; without one, who has connected.</summary>
+    public Caller Caller => _latest?.Charges.Caller ?? _own.Caller;
+
     private Charges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
 
     /// <summary>Returns what a call is charged to.</summary>

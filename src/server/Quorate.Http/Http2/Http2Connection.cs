@@ -121,6 +121,15 @@ internal sealed class Http2Connection
         }
     }
 
+    /// <summary>Returns the gRPC calls that are running, or whose responses wait for the client.</summary>
+    public ClientCall[] ListCalls()
+    {
+        lock (_gate)
+        {
+            return [.. _streams.Open.Where(stream => stream.Exchange is null).Select(stream => stream.Call).OfType<ClientCall>()];
+        }
+    }
+
     /// <inheritdoc cref="Http2Server.HasWork"/>
     public bool HasWork(TimeSpan patience)
     {

@@ -48,10 +48,12 @@ internal sealed class Http2Server(
         Interlocked.Increment(ref _count);
         try
         {
+            finder.Open.Add(connection.Accounts, connection.ListCalls);
             await connection.RunAsync().ConfigureAwait(false);
         }
         finally
         {
+            finder.Open.Remove(connection.Accounts);
             _connections.TryRemove(connection, out _);
             Interlocked.Decrement(ref _count);
         }

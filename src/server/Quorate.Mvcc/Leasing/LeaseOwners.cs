@@ -1,8 +1,8 @@
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>
-/// Remembers which user was granted each lease. The database has no place for that, so a member knows it only for the grants that
-/// it has applied since its start. Only the applier changes it; any thread may call <see cref="CountOf"/>.
+/// Remembers who was granted each lease. The database has no place for that, so a member knows it only for the grants that
+/// it has seen since its start. Only one thread at a time may change it; any thread may read it.
 /// </summary>
 internal sealed class LeaseOwners
 {
@@ -15,6 +15,14 @@ internal sealed class LeaseOwners
         lock (_lock)
         {
             return _byName.TryGetValue(user, out Owner? owner) ? owner.Leases : 0;
+        }
+    }
+
+    public (string Owner, int Leases)[] Counts()
+    {
+        lock (_lock)
+        {
+            return [.. _byName.Values.Select(owner => (owner.Name, owner.Leases))];
         }
     }
 

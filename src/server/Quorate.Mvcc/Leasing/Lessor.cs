@@ -50,6 +50,9 @@ public sealed class Lessor : IKeyLeases
 
     internal LeaseOwners Owners { get; } = new();
 
+    /// <summary>The callers of the grants that this member has served. The log has only their users.</summary>
+    internal LeaseOwners Grantees { get; } = new();
+
     public int Count
     {
         get
@@ -114,6 +117,7 @@ public sealed class Lessor : IKeyLeases
             _backend.Delete(Buckets.Lease, MetaKeys.Encode((ulong)id));
             ForgetRevoked();
             Owners.Remove(id);
+            Grantees.Remove(id);
             byte[][] keys = [.. lease.Keys.Order(ByteOrder.Instance)];
             return keys;
         }
@@ -229,6 +233,27 @@ public sealed class Lessor : IKeyLeases
         lock (_lock)
         {
             return _leases.TryGetValue(id, out LeaseState? lease) ? lease.Keys.Count : 0;
+        }
+    }
+
+    /// <summary>Adds a lease to <see cref="Grantees"/>, unless it has ended already.</summary>
+    internal void NoteGrantee(long id, string caller)
+    {
+        lock (_lock)
+        {
+            Grantees.Remove(id);
+            Grantees.Add(id, _leases.ContainsKey(id) ? caller : null);
+        }
+    }
+
+    internal int LeasedKeyCount => Volatile.Read(ref _keyCount);
+
+    /// <summary>Returns each key that has a lease, with that lease.</summary>
+    internal KeyValuePair<byte[], long>[] LeasedKeys()
+    {
+        lock (_lock)
+        {
+            return [.. _leaseByKey];
         }
     }
 
@@ -381,6 +406,7 @@ public sealed class Lessor : IKeyLeases
             _expiries.Clear();
             Load();
             Owners.KeepOnly(_leases.ContainsKey);
+            Grantees.KeepOnly(_leases.ContainsKey);
             foreach ((byte[] key, long id) in leaseByKey)
             {
                 if (_leases.TryGetValue(id, out LeaseState? lease))

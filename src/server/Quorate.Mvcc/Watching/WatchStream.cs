@@ -161,6 +161,15 @@ public sealed class WatchStream : IDisposable
         }
     }
 
+    /// <summary>Counts the watchers, and those that have yet to catch up.</summary>
+    internal (int All, int Lagging) CountWatchers()
+    {
+        lock (_feed.Lock)
+        {
+            return (_watchers.Count, _watchers.Values.Count(each => each.State is WatcherState.Lagging or WatcherState.Reading));
+        }
+    }
+
     /// <summary>Cancels a watch and queues a response. Does nothing if the id is unknown.</summary>
     /// <param name="reason">The reason, if the server cancels the watch; empty if the client asked for it.</param>
     public void Cancel(long id, string reason = "")

@@ -17,6 +17,11 @@ internal sealed class CallClassifier(RpcEffect effect)
     /// <param name="isProposed">Whether its change may have entered the log.</param>
     public CallKinds KindsOf(CallKinds intent, Access[] keys, Status status, bool isApplied, bool isProposed)
     {
+        if (effect == RpcEffect.Login && status.StatusCode == StatusCode.OK)
+        {
+            return CallKinds.Login;
+        }
+
         if (intent == CallKinds.None)
         {
             return status.StatusCode != StatusCode.OK && IsRefusal(status) ? CallKinds.Failed : CallKinds.None;

@@ -12,4 +12,5 @@ internal enum CallKinds
     Admin = 1 << Kind.Admin,
     Failed = 1 << Kind.Failed,
     Slow = 1 << Kind.Slow,
+    Login = 1 << Kind.Login,
 }

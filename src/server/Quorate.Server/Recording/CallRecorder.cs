@@ -37,6 +37,11 @@ internal sealed class CallRecorder
             return;
         }
 
+        if (result is LeaseGrantResponse granted)
+        {
+            _member.Leases.NoteGrantee(granted.ID, call.Caller.Name);
+        }
+
         call.Time = _member.Options.Time.GetUtcNow().UtcDateTime;
         if (call.Keys.Length <= UnchangedKeys)
         {

@@ -15,7 +15,13 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
     /// <summary>Whether the call has changed something, or has tried to.</summary>
     public bool IsWrite { get; init; }
 
+    /// <summary>Whether it is a transaction that has gone through the log, where its comparisons chose no change.</summary>
+    public bool IsConflict { get; init; }
+
     public DateTime Time { get; set; }
+
+    /// <summary>The system's timestamp at its end, which saves reading that clock again; 0 if it is not known.</summary>
+    public long Ended { get; init; }
 
     public int OmittedKeys { get; init; }
 
@@ -50,8 +56,21 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
         return bytes;
     }
 
-    public CallRecord ToMessage(ulong member) => new()
+    /// <summary>Returns what repetitions of the call have in common, on whichever connection they arrive.</summary>
+    public ulong Signature()
     {
+        ulong hash = Fingerprint.Of(Subject, Fingerprint.Of(Method, Fingerprint.Of(Caller.Name, (ulong)Outcome)));
+        foreach (ref readonly Access access in Keys.AsSpan())
+        {
+            hash = Fingerprint.Of(access.End.Span, Fingerprint.Of(access.Key.Span, hash + (ulong)access.Action));
+        }
+
+        return Fingerprint.Of(Error, hash);
+    }
+
+    public CallRecord ToMessage(ulong member, long repeats) => new()
+    {
+        Repeats = repeats,
         TimeUnixMs = new DateTimeOffset(Time).ToUnixTimeMilliseconds(),
         MemberId = member,
         User = Subjects.Truncate(Caller.User),

@@ -6,7 +6,7 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Counts a member's load by caller and by prefix, in slices of five seconds. It is thread-safe.</summary>
+/// <summary>Counts a member's load by caller, prefix and key, in slices of five seconds. It is thread-safe.</summary>
 internal sealed class LoadMeter(TimeProvider time)
 {
     /// <summary>The rows of all past slices. With many callers and prefixes, they cover less than an hour.</summary>
@@ -27,24 +27,27 @@ internal sealed class LoadMeter(TimeProvider time)
     private (long Current, long First) _numbers;
     private int _rows;
 
+    /// <summary>The open watch streams.</summary>
+    public IEnumerable<(WatchStream Stream, Caller Caller)> Streams => _streams.Select(each => (each.Key, each.Value()));
+
     public void Add(FinishedCall call, TimeSpan duration)
     {
         var load = new LoadSum(Calls: 1, call.IsWrite ? 1 : 0, call.Outcome == default ? 0 : 1, call.RequestBytes,
-            call.ResponseBytes, duration.Ticks);
-        if (call.Keys is [var only])
-        {
-            Add(call.Caller, call.Method, only.Scope, load);
-            return;
-        }
-
+            call.ResponseBytes, duration.Ticks, Conflicts: call.IsConflict ? 1 : 0);
         lock (_lock)
         {
-            Advance();
+            Advance(call.Ended != 0 && time == TimeProvider.System ? call.Ended : time.GetTimestamp());
             _current.AddCaller(call.Caller, call.Method, call.Keys is [var first, ..] ? first.Scope : [], load);
+            if (call.Keys.Length == 1)
+            {
+                _current.AddAccess(call.Keys[0], load);
+                return;
+            }
+
             foreach (ref readonly Access access in call.Keys.AsSpan())
             {
-                _current.AddPrefix(access.Scope, new LoadSum(Calls: 1, access.Action == Action.Read ? 0 : 1, load.Errors,
-                    access.RequestBytes, access.ResponseBytes, load.Ticks / call.Keys.Length));
+                _current.AddAccess(access, new LoadSum(Calls: 1, access.Action == Action.Read ? load.Conflicts : 1, load.Errors,
+                    access.RequestBytes, access.ResponseBytes, load.Ticks / call.Keys.Length, Conflicts: load.Conflicts));
             }
         }
     }
@@ -98,12 +101,14 @@ internal sealed class LoadMeter(TimeProvider time)
         }
 
         return new LoadReport(time.GetElapsedTime(_started + (first * _sliceLength)), slices.SelectMany(slice => slice.Callers),
-            slices.SelectMany(slice => slice.Prefixes));
+            slices.SelectMany(slice => slice.Prefixes), slices.SelectMany(slice => slice.Keys));
     }
 
-    private void Advance()
+    private void Advance() => Advance(time.GetTimestamp());
+
+    private void Advance(long now)
     {
-        long elapsed = time.GetTimestamp() - _started;
+        long elapsed = now - _started;
         if (elapsed < (_numbers.Current + 1) * _sliceLength)
         {
             return;
@@ -119,15 +124,16 @@ internal sealed class LoadMeter(TimeProvider time)
         }
     }
 
-    private sealed record Slice(long Number, LoadRow[] Callers, LoadRow[] Prefixes)
+    private sealed record Slice(long Number, LoadRow[] Callers, LoadRow[] Prefixes, LoadRow[] Keys)
     {
-        public int Rows => Callers.Length + Prefixes.Length;
+        public int Rows => Callers.Length + Prefixes.Length + Keys.Length;
     }
 
     private sealed class Trees
     {
         private readonly LoadTree _callers = new(LoadPaths.ParentOfCaller);
         private readonly LoadTree _prefixes = new(LoadPaths.ParentOfFolder);
+        private readonly HotKeys _keys = new();
         private readonly byte[] _space = new byte[LoadPaths.MaxCallerPath];
 
         /// <summary>What the space begins with. The calls of a connection mostly finish one after another.</summary>
@@ -147,6 +153,16 @@ internal sealed class LoadMeter(TimeProvider time)
 
         public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadPaths.FolderOf(scope), load);
 
-        public Slice ToSlice(long number) => new(number, _callers.ToRows(), _prefixes.ToRows());
+        public void AddAccess(in Access access, in LoadSum load)
+        {
+            ReadOnlySpan<byte> scope = access.Scope;
+            AddPrefix(scope, load);
+            if (access.End.IsEmpty && !scope.IsEmpty)
+            {
+                _keys.Add(scope, load);
+            }
+        }
+
+        public Slice ToSlice(long number) => new(number, _callers.ToRows(), _prefixes.ToRows(), _keys.ToRows());
     }
 }

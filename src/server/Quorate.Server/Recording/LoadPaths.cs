@@ -14,14 +14,20 @@ internal static class LoadPaths
     public const int MaxCallerPath = 4 * (MaxPart + 1);
 
     private const int MaxPart = 128;
+    private const int MaxLevels = 6;
 
     /// <summary>Ends each text of a caller path. It does not occur in UTF-8.</summary>
     private const byte End = 0xff;
 
     /// <summary>Returns the first levels of a key's folder. A slash at the beginning is no level.</summary>
-    public static ReadOnlySpan<byte> FolderOf(ReadOnlySpan<byte> key, int levels = 6)
+    public static ReadOnlySpan<byte> FolderOf(ReadOnlySpan<byte> key, int levels = MaxLevels)
     {
         key = key[..Math.Min(key.Length, MaxPart)];
+        if (levels == MaxLevels && key.Count((byte)'/') <= levels)
+        {
+            return key[..(key.LastIndexOf((byte)'/') + 1)];
+        }
+
         int length = key is [(byte)'/', ..] ? 1 : 0;
         for (; levels > 0 && key[length..].IndexOf((byte)'/') is >= 0 and int slash; levels--)
         {

@@ -5,10 +5,12 @@ using Quorate.Protocol.Observing;
 namespace Quorate.Server.Recording;
 
 /// <summary>A member's load during some time.</summary>
-internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers, IEnumerable<LoadRow> prefixes)
+internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers, IEnumerable<LoadRow> prefixes,
+    IEnumerable<LoadRow> keys)
 {
     private const int MaxListed = 2048;
     private const int MaxMethods = 16;
+    private const int MaxKeys = 200;
 
     /// <summary>Returns the load of each prefix without that of the longer ones that are listed.</summary>
     public IEnumerable<LoadRow> OwnLoadOfPrefixes()
@@ -46,11 +48,17 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
 
         response.Prefixes.Add(Largest(reader is null ? prefixes : [])
             .Select(row => new PrefixLoad { Prefix = ByteString.CopyFrom(row.Path), Load = row.Sum.ToMessage() }));
+        response.Keys.Add(Sum(reader is null ? keys : []).OrderByDescending(each => each.Value.Calls).Take(MaxKeys)
+            .Select(each => new KeyLoad
+            {
+                Key = ByteString.CopyFrom(each.Key, 0, Math.Min(each.Key.Length, HotKeys.MaxKey)),
+                IsTruncated = each.Key.Length > HotKeys.MaxKey,
+                Load = each.Value.ToMessage(),
+            }));
         return response;
     }
 
-    /// <summary>Sums the rows of each path, and returns the largest. Each comes after its ancestors.</summary>
-    private static LoadRow[] Largest(IEnumerable<LoadRow> rows)
+    private static Dictionary<byte[], LoadSum> Sum(IEnumerable<LoadRow> rows)
     {
         Dictionary<byte[], LoadSum> sums = new(ByteOrder.Instance);
         foreach (LoadRow row in rows)
@@ -58,6 +66,13 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
             sums[row.Path] = sums.GetValueOrDefault(row.Path) + row.Sum;
         }
 
+        return sums;
+    }
+
+    /// <summary>Sums the rows of each path, and returns the largest. Each comes after its ancestors.</summary>
+    private static LoadRow[] Largest(IEnumerable<LoadRow> rows)
+    {
+        Dictionary<byte[], LoadSum> sums = Sum(rows);
         LoadSum total = sums.Count == 0 ? default : sums.MinBy(each => each.Key.Length).Value;
         return [.. sums.Select(each => new LoadRow(each.Key, each.Value))
             .OrderByDescending(row => row.Sum.ShareOf(total)).ThenBy(row => row.Path.Length).Take(MaxListed)];

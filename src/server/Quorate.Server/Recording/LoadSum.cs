@@ -4,17 +4,17 @@ namespace Quorate.Server.Recording;
 
 /// <summary>The figures of a <see cref="Load"/>, as a value.</summary>
 internal readonly record struct LoadSum(long Calls = 0, long Writes = 0, long Errors = 0, long RequestBytes = 0,
-    long ResponseBytes = 0, long Ticks = 0, long Watchers = 0)
+    long ResponseBytes = 0, long Ticks = 0, long Watchers = 0, long Conflicts = 0)
 {
     public long Bytes => RequestBytes + ResponseBytes;
 
     public static LoadSum operator +(in LoadSum a, in LoadSum b) => new(a.Calls + b.Calls, a.Writes + b.Writes,
         a.Errors + b.Errors, a.RequestBytes + b.RequestBytes, a.ResponseBytes + b.ResponseBytes, a.Ticks + b.Ticks,
-        a.Watchers + b.Watchers);
+        a.Watchers + b.Watchers, a.Conflicts + b.Conflicts);
 
     public static LoadSum operator -(in LoadSum a, in LoadSum b) => new(a.Calls - b.Calls, a.Writes - b.Writes,
         a.Errors - b.Errors, a.RequestBytes - b.RequestBytes, a.ResponseBytes - b.ResponseBytes, a.Ticks - b.Ticks,
-        a.Watchers - b.Watchers);
+        a.Watchers - b.Watchers, a.Conflicts - b.Conflicts);
 
     /// <summary>Returns the largest of its shares of the calls, the bytes, the time and the watchers.</summary>
     public double ShareOf(in LoadSum total) => Math.Max(
@@ -30,6 +30,7 @@ internal readonly record struct LoadSum(long Calls = 0, long Writes = 0, long Er
         ResponseBytes = ResponseBytes,
         DurationUs = Ticks / TimeSpan.TicksPerMicrosecond,
         Watchers = Watchers,
+        Conflicts = Conflicts,
     };
 
     private static double Share(long part, long total) => (double)part / Math.Max(total, 1);

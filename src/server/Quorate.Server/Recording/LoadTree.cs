@@ -1,5 +1,3 @@
-using Quorate.Mvcc.Backing;
-
 namespace Quorate.Server.Recording;
 
 /// <summary>
@@ -14,8 +12,9 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
 
     private const double Negligible = 1.0 / 512;
 
-    private readonly Dictionary<byte[], Node> _nodes = new(ByteOrder.Instance);
+    private readonly Dictionary<byte[], Node> _nodes = new(Fingerprint.Comparer);
     private readonly Node _root = new([], null, default);
+    private Dictionary<byte[], Node>.AlternateLookup<ReadOnlySpan<byte>>? _bySpan;
     private Node? _latest;
 
     public int Count => _nodes.Count;
@@ -32,19 +31,35 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
             _latest = Find(path);
         }
 
-        for (Node? node = _latest; node is not null; node = node.Parent)
-        {
-            node.Sum += load;
-        }
+        _latest.Unsettled += load;
+        _root.Sum += load;
     }
 
     /// <summary>Returns the sums, beginning with the root. Of many paths, it leaves out the smallest.</summary>
-    public LoadRow[] ToRows() =>
-    [
-        new([], _root.Sum),
-        .. _nodes.Values.Where(node => _nodes.Count <= MaxPaths / 8 || node.Sum.ShareOf(_root.Sum) > Negligible / 4)
-            .Select(node => new LoadRow(node.Path, node.Sum)),
-    ];
+    public LoadRow[] ToRows()
+    {
+        Settle();
+        return
+        [
+            new([], _root.Sum),
+            .. _nodes.Values.Where(node => _nodes.Count <= MaxPaths / 8 || node.Sum.ShareOf(_root.Sum) > Negligible / 4)
+                .Select(node => new LoadRow(node.Path, node.Sum)),
+        ];
+    }
+
+    /// <summary>Passes load on to the ancestors, once for many calls. Only the root's sum is always up to date.</summary>
+    private void Settle()
+    {
+        foreach (Node node in _nodes.Values)
+        {
+            for (Node each = node; each.Parent is not null; each = each.Parent)
+            {
+                each.Sum += node.Unsettled;
+            }
+
+            node.Unsettled = default;
+        }
+    }
 
     private Node Find(ReadOnlySpan<byte> path)
     {
@@ -53,7 +68,7 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
             return _root;
         }
 
-        if (!_nodes.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(path, out Node? node))
+        if (!(_bySpan ??= _nodes.GetAlternateLookup<ReadOnlySpan<byte>>()).TryGetValue(path, out Node? node))
         {
             node = new Node(path.ToArray(), Find(parentOf(path)), _root.Sum);
             _nodes.Add(node.Path, node);
@@ -65,6 +80,7 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
     /// <summary>Frees a quarter of the tree. Only very deep and various paths need a second round, with a larger share.</summary>
     private void Prune()
     {
+        Settle();
         for (double share = Negligible; _nodes.Count > MaxPaths * 3 / 4; share *= 2)
         {
             foreach (Node node in _nodes.Values.Where(each => each.Sum.ShareOf(_root.Sum - each.TotalBefore) > share))
@@ -93,6 +109,7 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
         public readonly Node? Parent = parent;
         public readonly LoadSum TotalBefore = totalBefore;
         public LoadSum Sum;
+        public LoadSum Unsettled;
         public bool IsKept;
     }
 }

@@ -1,5 +1,6 @@
 using Quorate.Protocol.Observing;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
+using Entry = Quorate.Server.Recording.CallRing.Entry;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Server.Recording;
@@ -16,14 +17,16 @@ internal sealed class RecentCalls(TimeProvider time)
 
     private readonly Lock _lock = new();
     private readonly DateTimeOffset _started = time.GetUtcNow();
-    private readonly Ring[] _rings =
+
+    /// <summary>In the order of the kinds.</summary>
+    private readonly CallRing[] _rings =
     [
-        new(Kind.Write, MiB), new(Kind.Delete, 4 * MiB), new(Kind.Admin, MiB / 2), new(Kind.Failed, MiB / 2),
-        new(Kind.Slow, MiB / 2),
+        new(Kind.Write, 7 * MiB / 8, collapses: true), new(Kind.Delete, 7 * MiB / 2), new(Kind.Admin, MiB / 2),
+        new(Kind.Failed, MiB / 2, collapses: true), new(Kind.Slow, MiB / 2), new(Kind.Login, MiB / 4, collapses: true),
     ];
 
     /// <summary>Under Kubernetes, expiring events would soon displace all other deletions.</summary>
-    private readonly Ring _leaseEnds = new(Kind.Delete, 2 * MiB);
+    private readonly CallRing _leaseEnds = new(Kind.Delete, 7 * MiB / 4);
 
     private long _count;
 
@@ -31,13 +34,11 @@ internal sealed class RecentCalls(TimeProvider time)
     {
         lock (_lock)
         {
-            var entry = new Entry(call, ++_count, call.Time, weight);
-            foreach (Ring ring in _rings)
+            _count++;
+            for (int kinds = (int)call.Kinds; kinds != 0; kinds &= kinds - 1)
             {
-                if (call.Is(ring.Kind))
-                {
-                    (ring.Kind == Kind.Delete && call.EndsLease ? _leaseEnds : ring).Add(entry);
-                }
+                CallRing ring = _rings[int.TrailingZeroCount(kinds) - (int)Kind.Write];
+                (ring.Kind == Kind.Delete && call.EndsLease ? _leaseEnds : ring).Add(call, _count, weight);
             }
         }
     }
@@ -49,10 +50,10 @@ internal sealed class RecentCalls(TimeProvider time)
         List<Entry[]> copies = [];
         lock (_lock)
         {
-            foreach (IGrouping<Kind, Ring> rings in _rings.Append(_leaseEnds).GroupBy(ring => ring.Kind)
-                .Where(rings => request.Kinds.Count == 0 || request.Kinds.Contains(rings.Key)))
+            foreach (IGrouping<Kind, CallRing> rings in _rings.Append(_leaseEnds).GroupBy(ring => ring.Kind)
+                .Where(rings => request.Kinds.Count == 0 ? rings.Key != Kind.Login : request.Kinds.Contains(rings.Key)))
             {
-                copies.AddRange(rings.Select(ring => ring.Entries.ToArray()));
+                copies.AddRange(rings.Select(ring => ring.ToArray()));
                 if (rings.Max(ring => ring.Horizon) is { } horizon)
                 {
                     long milliseconds = new DateTimeOffset(horizon).ToUnixTimeMilliseconds();
@@ -67,7 +68,7 @@ internal sealed class RecentCalls(TimeProvider time)
         Entry[] found = [.. copies.SelectMany(entries => entries.Reverse().Where(each => Matches(each.Call)).Take(limit + 1))
             .DistinctBy(each => each.Number).OrderBy(each => each.Number)];
         response.More = found.Length > limit;
-        response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member)));
+        response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member, each.Repeats)));
         return response;
 
         // A user can revoke a lease without permission to read its keys.
@@ -85,31 +86,6 @@ internal sealed class RecentCalls(TimeProvider time)
         {
             Access[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
             return call with { Keys = keys, OmittedKeys = call.OmittedKeys + call.Keys.Length - keys.Length };
-        }
-    }
-
-    /// <summary>Repeats what is needed to discard a record, which by then has left the processor's cache.</summary>
-    private readonly record struct Entry(FinishedCall Call, long Number, DateTime Time, int Weight);
-
-    private sealed class Ring(Kind kind, int maxWeight)
-    {
-        private long _weight;
-
-        public Kind Kind => kind;
-
-        public Queue<Entry> Entries { get; } = new();
-
-        /// <summary>The time of the newest discarded record.</summary>
-        public DateTime? Horizon { get; private set; }
-
-        public void Add(in Entry entry)
-        {
-            Entries.Enqueue(entry);
-            for (_weight += entry.Weight; _weight > maxWeight;)
-            {
-                Entry oldest = Entries.Dequeue();
-                (_weight, Horizon) = (_weight - oldest.Weight, oldest.Time);
-            }
         }
     }
 }

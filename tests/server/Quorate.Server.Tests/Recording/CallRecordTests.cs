@@ -1,3 +1,4 @@
+using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Diagnostics.Logging;
@@ -90,6 +91,9 @@ public sealed class CallRecordTests : IAsyncLifetime
         Assert.Empty(Client.CallList(new CallListRequest { User = "root" }, app).Records);
         WaitUntil(() => Client.CallLoad(new CallLoadRequest(), app) is { Callers: [{ User: "app" }], Prefixes: [] });
         WaitUntil(() => Client.CallLoad(new CallLoadRequest(), app).Callers[0].Methods.Any(use => use.Method == "Authenticate"));
+        Assert.Equal(["app", "root"], WaitFor(new() { Kinds = { Kind.Login } }, 2, root).Select(each => each.User).Order());
+        Assert.Equal(2, Client.CallList(new CallListRequest { Key = Bytes("/k") }, root).ModRevision);
+        Assert.False(Client.CallList(new CallListRequest { Key = Bytes("/k") }, app).HasModRevision);
         Assert.Throws<RpcException>(() => Client.CallList(new CallListRequest()));
         Assert.Throws<RpcException>(() => Client.CallLoad(new CallLoadRequest()));
 
@@ -117,13 +121,53 @@ public sealed class CallRecordTests : IAsyncLifetime
     }
 
     [Fact]
+    public void Heartbeats_displace_only_themselves_and_the_latest_stay_single()
+    {
+        Put("/app/db", 1);
+        for (int revision = 2; revision < 50_002; revision++)
+        {
+            Put($"/heartbeats/{revision % 500}", revision);
+        }
+
+        CallListResponse app = Client.CallList(new CallListRequest { Key = Bytes("/app/"), RangeEnd = Bytes("/app0") });
+        Assert.Equal((1, 0), (app.Records.Single().Revision, app.Horizons.Count));
+        CallRecord[] beats = [.. Client.CallList(new() { Key = Bytes("/heartbeats/1") }).Records];
+        Assert.Equal(100, beats.Sum(each => each.Repeats + 1));
+        Assert.Equal([(49_501, 0), (50_001, 0)], beats[^2..].Select(each => (each.Revision, each.Repeats)));
+
+        // Each call has a connection of its own.
+        void Put(string key, int revision) => _server.Context.Calls.Keep(new FinishedCall(
+            new Caller("app", new IPEndPoint(1, revision)), "Put", Accesses.Of(new PutRequest { Key = Bytes(key) }, null))
+        {
+            Kinds = CallKinds.Write,
+            Revision = revision,
+        });
+    }
+
+    [Fact]
+    public void A_failed_compare_and_swap_counts_as_a_write_and_a_conflict_of_its_key()
+    {
+        var read = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("k") } };
+        var put = new RequestOp { RequestPut = new PutRequest { Key = Bytes("k") } };
+        var isNew = new Compare { Key = Bytes("k"), Version = 0 };
+        _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put } });
+        _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put } });
+        _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put }, Failure = { read } });
+        _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { read } });
+        WaitUntil(() => Client.CallLoad(new()).Keys is [{ Load.Calls: 4 }]);
+        CallLoadResponse report = Client.CallLoad(new());
+        Assert.All([report.Total, report.Keys[0].Load],
+            load => Assert.Equal((3, 2, 0), (load.Writes, load.Conflicts, load.Errors)));
+    }
+
+    [Fact]
     public void A_flood_of_long_keys_displaces_no_deletion_and_the_response_says_what_is_gone()
     {
         ByteString key = Bytes(new string('k', 100_000));
         Keep(CallKinds.Delete);
         for (int number = 0; number < 3000; number++)
         {
-            Keep(number % 2 == 0 ? CallKinds.Write : CallKinds.Failed);
+            Keep(number % 2 == 0 ? CallKinds.Write : CallKinds.Failed, $"{number}");
         }
 
         CallListResponse all = Client.CallList(new CallListRequest { Key = key, Limit = 10_000 });
@@ -131,8 +175,8 @@ public sealed class CallRecordTests : IAsyncLifetime
         Assert.Equal([Kind.Write, Kind.Failed], all.Horizons.Select(each => each.Kind));
         Assert.InRange(all.CalculateSize(), 1_000_000, 1_600_000);
 
-        void Keep(CallKinds kinds) => _server.Context.Calls.Keep(
-            new FinishedCall(Caller.None, "Txn", [new Access(default, key, ByteString.Empty)]) { Kinds = kinds });
+        void Keep(CallKinds kinds, string user = "") => _server.Context.Calls.Keep(
+            new FinishedCall(new Caller(user, null), "Txn", [new Access(default, key, ByteString.Empty)]) { Kinds = kinds });
     }
 
     [Theory]

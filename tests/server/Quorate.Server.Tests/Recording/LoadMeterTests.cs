@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text;
+using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol.Observing;
@@ -50,6 +51,23 @@ public sealed class LoadMeterTests
         Assert.InRange(LoadOf("/registry/secrets/").ResponseBytes, 0.95 * large, large);
 
         Load LoadOf(string prefix) => report.Prefixes.Single(each => each.Prefix.ToStringUtf8() == prefix).Load;
+    }
+
+    [Fact]
+    public void A_key_with_a_twentieth_of_the_calls_is_found_among_countless_others_and_shown_only_to_root()
+    {
+        var meter = new LoadMeter(_time);
+        for (int number = 0; number < 100_000; number++)
+        {
+            _time.Advance(TimeSpan.FromMicroseconds(100));
+            var key = ByteString.CopyFromUtf8(number % 20 == 19 ? new string('h', 5000) : $"/cold/{number}");
+            meter.Add(new FinishedCall(new Caller("app", null), "Range", [new Access(default, key, ByteString.Empty)]), default);
+        }
+
+        KeyLoad hot = Assert.Single(meter.Report(LoadMeter.MaxWindow).ToMessage(null).Keys);
+        Assert.Equal((new string('h', 256), true), (hot.Key.ToStringUtf8(), hot.IsTruncated));
+        Assert.InRange(hot.Load.Calls, 4900, 5000);
+        Assert.Empty(meter.Report(LoadMeter.MaxWindow).ToMessage("app").Keys);
     }
 
     [Fact]

@@ -106,18 +106,22 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
 
+        bool isConflict = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };
+
         // Other errors may quote the request.
         bool hasFixedError = status.StatusCode != StatusCode.OK && EtcdErrors.KindOf(status.Detail) != default;
         return new FinishedCall(call.Caller, _name, keys)
         {
             Kinds = kinds,
-            IsWrite = intent != CallKinds.None,
+            IsWrite = intent != CallKinds.None || isConflict,
+            IsConflict = isConflict,
             Subject = kinds == CallKinds.None ? "" : Subjects.Of(call.Request, call.Result, context.Member.Auth),
             Revision = RevisionOf(call.Result),
             Outcome = status.StatusCode,
             Error = hasFixedError ? Subjects.Truncate(status.Detail) : "",
             RequestBytes = call.RequestBytes,
             ResponseBytes = call.ResponseBytes,
+            Ended = now,
             Duration = duration,
             Phases = call.PhasesAt(now),
         };

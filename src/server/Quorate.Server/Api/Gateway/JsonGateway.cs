@@ -92,6 +92,8 @@ internal sealed class JsonGateway
             {
                 if (status.StatusCode == StatusCode.OK)
                 {
+                    _context.AccountFinder.Open.Add(call);
+
                     // This is what is recorded if the connection fails.
                     status = Status.DefaultCancelled;
                     status = await RunAsync(http, method, call);
@@ -99,6 +101,7 @@ internal sealed class JsonGateway
             }
             finally
             {
+                _context.AccountFinder.Open.Remove(call);
                 recorder.Ended(call, status, span);
             }
         }

@@ -1,12 +1,17 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Fairness;
+using Quorate.Http.Callers;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>Reports the recent calls and the load of this member.</summary>
+/// <summary>Reports the recent calls and the load of this member, and what callers hold.</summary>
 internal sealed class CallService(ServiceContext services) : Protocol.Observing.Calls.CallsBase
 {
     private const int DefaultSeconds = 60;
@@ -15,20 +20,63 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
     {
         string? reader = await AdmitAsync(context).ConfigureAwait(false);
         await services.AccountOf(context).StartJob().TurnAsync();
+
+        // The key is read first, so that its writer is among the records.
+        RangeResponse? current = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
+            ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }).ToResponse() : null;
         CallListResponse response = services.Calls.Recent.List(request, reader, services.Member.Id);
-        response.Header = services.Header();
+        response.Header = current is null ? services.Header() : services.Fill(current.Header);
+        if (current is not null)
+        {
+            response.ModRevision = current.Kvs is [var pair] ? pair.ModRevision : 0;
+        }
+
         return response;
     }
 
     public override async Task<CallLoadResponse> CallLoad(CallLoadRequest request, ServerCallContext context)
     {
         string? reader = await AdmitAsync(context).ConfigureAwait(false);
-        await services.AccountOf(context).StartJob().TurnAsync();
+        Job job = services.AccountOf(context).StartJob();
+        await job.TurnAsync();
         double seconds = request.Seconds > 0 ? Math.Min(request.Seconds, LoadMeter.MaxWindow.TotalSeconds) : DefaultSeconds;
         CallLoadResponse response = services.Calls.Load.Report(TimeSpan.FromSeconds(seconds)).ToMessage(reader);
+        var census = new HolderCensus(reader);
+        await job.TurnAsync();
+        census.Add(services.AccountFinder.Open, asking: context);
+        census.Add(services.Member.Leases);
+        foreach ((WatchStream stream, Caller caller) in services.Calls.Load.Streams)
+        {
+            await job.TurnAsync();
+            census.Add(stream, caller);
+        }
+
+        response.Held = census.ToMessage();
         response.Header = services.Header();
         return response;
     }
+
+    public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
+    {
+        services.CheckCall(context, learnerMay: true);
+        string? reader = await AdmitAsync(context).ConfigureAwait(false);
+        if (context is ClientCall call)
+        {
+            long bytes = LockScan.MaxResponseBytes + ((long)LockScan.BytesPerKey * services.Member.Leases.LeasedKeyCount);
+            await call.AdmitAsync(bytes).ConfigureAwait(false);
+            call.Memory.Charge(bytes);
+        }
+
+        Job job = services.AccountOf(context).StartJob();
+        await job.TurnAsync();
+        var scan = new LockScan(services.Member, (key, end) => MayRead(reader, key, end), job, context.CancellationToken);
+        LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
+        response.Header = services.Header();
+        return response;
+    }
+
+    private bool MayRead(string? reader, ByteString key, ByteString end) =>
+        reader is null || services.Member.Auth.MayRead(reader, new KeyRange(key.ToByteArray(), end.ToByteArray()));
 
     /// <summary>Returns the name of a caller who may see only its own calls; null if it may see all.</summary>
     private async Task<string?> AdmitAsync(ServerCallContext context)

@@ -32,6 +32,7 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
 
         services.Fill(response.Header);
         response.Restricted = parts[0] != whole;
+        response.Leases = request.Prefix.IsEmpty && !response.Restricted ? member.Leases.Count : 0;
         response.Quota = Math.Max(0, member.Quota);
         response.QuotaUsed = member.Backend.QuotaSize;
         return response;

@@ -1,0 +1,57 @@
+using System.Runtime.InteropServices;
+
+namespace Quorate.Server.Recording;
+
+/// <summary>
+/// A 64-bit hash that differs between processes. Among the few thousand entries of a table, it can stand for the data itself,
+/// which the 32 bits of <see cref="HashCode"/> cannot.
+/// </summary>
+internal sealed class Fingerprint : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
+{
+    /// <summary>Compares paths in dictionaries.</summary>
+    public static readonly Fingerprint Comparer = new();
+
+    /// <summary>2^64 divided by the golden ratio.</summary>
+    private const ulong Multiplier = 0x9e3779b97f4a7c15;
+
+    private static readonly ulong s_salt = (ulong)Random.Shared.NextInt64();
+
+    public static ulong Of(string text, ulong before) => Of(MemoryMarshal.AsBytes(text.AsSpan()), before);
+
+    /// <param name="before">The fingerprint of what precedes the data.</param>
+    public static ulong Of(ReadOnlySpan<byte> data, ulong before = 0) => data.IsEmpty ? before : Absorb(data, before);
+
+    public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);
+
+    public bool Equals(ReadOnlySpan<byte> alternate, byte[] other) => alternate.SequenceEqual(other);
+
+    public int GetHashCode(byte[] obj) => (int)Of(obj);
+
+    public int GetHashCode(ReadOnlySpan<byte> alternate) => (int)Of(alternate);
+
+    public byte[] Create(ReadOnlySpan<byte> alternate) => alternate.ToArray();
+
+    private static ulong Absorb(ReadOnlySpan<byte> data, ulong before)
+    {
+        ulong hash = (before ^ s_salt) + ((ulong)data.Length * Multiplier);
+        if (data.Length < sizeof(ulong))
+        {
+            ulong word = 0;
+            foreach (byte each in data)
+            {
+                word = (word << 8) | each;
+            }
+
+            return Mix(hash ^ word);
+        }
+
+        foreach (ulong word in MemoryMarshal.Cast<byte, ulong>(data[..^1]))
+        {
+            hash = Mix(hash ^ word);
+        }
+
+        return Mix(hash ^ MemoryMarshal.Read<ulong>(data[^sizeof(ulong)..]));
+    }
+
+    private static ulong Mix(ulong value) => Math.BigMul(value, Multiplier, out _) ^ (value * Multiplier);
+}

@@ -1,0 +1,55 @@
+namespace Quorate.Server.Recording;
+
+/// <summary>
+/// Finds the keys with the most calls, in fixed memory. A key belongs to a set of four places. Each call is a vote for its own
+/// key or, if that has no place, against the weakest of the set. A sum begins when its key gets a place, so it is never too high.
+/// It is not thread-safe.
+/// </summary>
+internal sealed class HotKeys
+{
+    /// <summary>In bytes. A row has one more if its key is longer.</summary>
+    public const int MaxKey = 256;
+
+    private const int Sets = 64;
+    private const int Ways = 4;
+    private const int MaxRows = 16;
+
+    /// <summary>A key is copied only when it has this many votes, so that keys without a lead allocate nothing.</summary>
+    private const int MinVotes = 3;
+
+    private readonly (ulong Fingerprint, long Votes)[] _places = new (ulong, long)[Sets * Ways];
+    private readonly (byte[]? Key, LoadSum Sum)[] _rows = new (byte[]?, LoadSum)[Sets * Ways];
+
+    public void Add(ReadOnlySpan<byte> key, in LoadSum load)
+    {
+        key = key[..Math.Min(key.Length, MaxKey + 1)];
+        ulong fingerprint = Fingerprint.Of(key);
+        int first = (int)(fingerprint % Sets) * Ways, weakest = first;
+        for (int place = first; place < first + Ways; place++)
+        {
+            if (_places[place].Fingerprint == fingerprint)
+            {
+                _rows[place].Sum += load;
+                if (++_places[place].Votes >= MinVotes)
+                {
+                    _rows[place].Key ??= key.ToArray();
+                }
+
+                return;
+            }
+
+            weakest = _places[place].Votes < _places[weakest].Votes ? place : weakest;
+        }
+
+        if (--_places[weakest].Votes < 0)
+        {
+            (_places[weakest], _rows[weakest].Key, _rows[weakest].Sum) = ((fingerprint, 1), null, load);
+        }
+    }
+
+    public LoadRow[] ToRows() =>
+    [
+        .. _rows.Where(row => row.Key is not null).Select(row => new LoadRow(row.Key!, row.Sum))
+            .OrderByDescending(row => row.Sum.Calls).Take(MaxRows),
+    ];
+}
