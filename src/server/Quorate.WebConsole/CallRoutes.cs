@@ -20,13 +20,20 @@ internal static class CallRoutes
         int limit = ReadNumber(call, "limit", MaxRows);
         var window = TimeSpan.FromSeconds(ReadNumber(call, "seconds", 3600));
         TopReport report = await TopReport.ReadAsync(call.Client, window, call.Text("sort"), call.Cancellation);
+        HeldReport held = report.Held;
         return new JsonObject
         {
             ["summary"] = report.Summary,
             ["titles"] = VerdictJson.Texts(TopRow.Titles),
             ["callers"] = Describe([.. report.ByCaller(withHost: true)], limit),
             ["prefixes"] = report.IsOwnOnly ? null : Describe([.. report.ByPrefix(depth: 0)], limit),
-            ["notes"] = VerdictJson.Texts(report.Notes(window)),
+            ["keys"] = report.IsOwnOnly ? null : Describe([.. report.ByKey()], limit),
+            ["holders"] = Describe(HeldReport.HolderTitles, [.. held.Holders.Select(HeldReport.CellsOf)], limit),
+            ["calls"] = Describe(HeldReport.CallTitles,
+                [.. held.Calls.Select(each => HeldReport.CellsOf(each.Member, each.Call, isHex: false))], limit),
+            ["highlights"] = VerdictJson.Texts(report.Highlights(isHex: false)),
+            ["notes"] = VerdictJson.Texts(
+                [.. report.Notes(window), .. held.NotesOnVersions(), .. held.NotesOnHolders(), .. held.NotesOnCalls()]),
         };
     }
 
@@ -55,6 +62,13 @@ internal static class CallRoutes
         int.TryParse(call.Text(name), out int number) && number >= 1 && number <= max ? number
             : throw new ArgumentException($"{name} must be between 1 and {max}");
 
+    private static JsonObject Describe(string[] titles, string[][] rows, int limit) => new()
+    {
+        ["titles"] = VerdictJson.Texts(titles),
+        ["omitted"] = Math.Max(0, rows.Length - limit),
+        ["rows"] = new JsonArray([.. rows.Take(limit).Select(VerdictJson.Texts)]),
+    };
+
     private static JsonObject Describe(TopRow[] rows, int limit) => new()
     {
         ["omitted"] = Math.Max(0, rows.Length - limit),
@@ -63,6 +77,7 @@ internal static class CallRoutes
             // The exact user and prefix are for links.
             ["user"] = row.Name,
             ["prefix"] = row.Prefix.ToBase64(),
+            ["isTruncated"] = row.IsTruncated,
             ["name"] = Cells.Name(row.Name),
             ["host"] = Cells.Name(row.Host),
             ["figures"] = VerdictJson.Texts(row.Figures()),

@@ -25,6 +25,7 @@ internal static class MemberRoutes
             ["isLeader"] = member.IsLeader,
             ["isUp"] = member.IsUp,
             ["condition"] = member.Condition.ToString().ToLowerInvariant(),
+            ["quorateVersion"] = member.QuorateVersion,
             ["lag"] = member.Lag ?? 0,
             ["obstacle"] = FindRemovalObstacle(look.Verdict, member),
             ["status"] = look.Statuses.TryGetValue(member.Id, out StatusResponse? status)

@@ -47,6 +47,21 @@ public sealed class CallsCommandTests : IAsyncDisposable
     }
 
     [Theory]
+    [InlineData(5L, "Records begin")]
+    [InlineData(null, "Records begin")]
+    [InlineData(7L, "The current value of /k is from revision 7, which has no record here.")]
+    [InlineData(0L, "/k no longer exists, and its deletion has no record here.")]
+    public async Task The_first_note_says_if_the_last_listed_writer_is_not_the_last_one(long? current, string note)
+    {
+        CallRecord put = Deletion(1, 5, "ann", "/k");
+        (put.Keys[0].Action, put.Keys[0].Deleted, put.Repeats) = (Action.Put, 0, 2);
+        CallListResponse response = Response(put);
+        response.MergeFrom(current is null ? null : new CallListResponse { ModRevision = current.Value });
+        await _cluster.AddAsync(response);
+        Assert.Contains($"put /k; the last of 3 such calls\n\n{note}", await _cluster.RunAsync("calls /k"));
+    }
+
+    [Theory]
     [InlineData("calls", """{"kinds":["DELETE","ADMIN"],"limit":30}""")]
     [InlineData("calls /a/", """{"key":"L2Ev","range_end":"L2Ew","limit":30}""")]
     [InlineData("calls /a/ --prefix=false", """{"key":"L2Ev","limit":30}""")]
@@ -56,7 +71,7 @@ public sealed class CallsCommandTests : IAsyncDisposable
     [InlineData("calls --key=/a/ --prefix", """{"key":"L2Ev","range_end":"L2Ew","limit":30}""")]
     [InlineData("calls --caller=ann --since=1m --limit=2", """{"user":"ann","max_age_ms":60000,"limit":2}""")]
     [InlineData("calls --kind=write,failed", """{"kinds":["WRITE","FAILED"],"limit":30}""")]
-    [InlineData("calls --kind=all", """{"limit":30}""")]
+    [InlineData("calls --kind=all", """{"kinds":["WRITE","DELETE","ADMIN","FAILED","SLOW","LOGIN"],"limit":30}""")]
     [InlineData("calls --slow", """{"kinds":["SLOW"],"limit":30}""")]
     public async Task The_arguments_select_the_records(string words, string request)
     {

@@ -77,7 +77,7 @@ internal sealed class FakeCallCluster : IAsyncDisposable
         {
             cluster.LastRequest = request;
             int index = _connections.GetOrAdd(context.GetHttpContext().Connection.Id, _connections.Count % responses.Length);
-            return (responses[index], new ResponseHeader { MemberId = (ulong)(firstId + index) });
+            return (responses[index], new ResponseHeader { MemberId = (ulong)(firstId + index), Revision = 100 });
         }
     }
 }

@@ -7,6 +7,9 @@ namespace Quorate.Tools.Tests;
 [Collection("console")]
 public sealed class TopCommandTests : IAsyncDisposable
 {
+    private static readonly string[] s_views =
+        ["--by=caller", "--by=user", "--by=prefix", "--by=key", "--by=holder", "--by=call"];
+
     private readonly FakeCallCluster _cluster = new();
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
@@ -18,11 +21,12 @@ public sealed class TopCommandTests : IAsyncDisposable
         await _cluster.AddAsync(Response(10, Caller("ann", 200), Caller("bob", 190, host: "10.0.0.2")));
         Assert.Equal("""
             Last 1m0s: 64 calls/s, 0 writes/s, 0 B/s in, 0 B/s out, 0 watchers
+            The load below is per second.
 
-            USER  HOST      CALLS/S  WRITES/S  ERRORS/S  IN/S  OUT/S  TIME/S  WATCHERS  MOSTLY
-            ann   10.0.0.1  30       0         0         0 B   0 B    0ms     0         Range /ann/
-            bob   10.0.0.2  19       0         0         0 B   0 B    0ms     0         Range /bob/
-            bob   10.0.0.1  15       0         0         0 B   0 B    0ms     0         Range /bob/
+            USER  HOST      CALLS  WRITES  FAILED  BYTES  TIME  MOSTLY
+            ann   10.0.0.1  30     0       0       0 B    0ms   Range /ann/
+            bob   10.0.0.2  19     0       0       0 B    0ms   Range /bob/
+            bob   10.0.0.1  15     0       0       0 B    0ms   Range /bob/
 
             The window is shorter after a start, or with very many prefixes: m2 10s.
 
@@ -87,7 +91,7 @@ public sealed class TopCommandTests : IAsyncDisposable
         await _cluster.AddAsync(Response(60, Caller("ann", 60)));
         await _cluster.AddDeadMemberAsync();
         Assert.Matches("\nann .*\n\nCalls served by m1 are missing: members of Go etcd.*\nCalls served by m3 are missing: .+\n$",
-            await _cluster.RunAsync("top"));
+            (await _cluster.RunAsync("top")).Replace("\n  ", " "));
     }
 
     [Fact]
@@ -95,7 +99,7 @@ public sealed class TopCommandTests : IAsyncDisposable
     {
         await _cluster.AddAsync(null, Response(60, Caller("ann", 60)), Response(60, Caller("ann", 120)));
         Assert.Matches("\nann +10.0.0.1 +3 .*\n\nCalls served by m1 are missing: members of Go etcd.*\n$",
-            await _cluster.RunAsync("top"));
+            (await _cluster.RunAsync("top")).Replace("\n  ", " "));
     }
 
     [Fact]
@@ -108,11 +112,47 @@ public sealed class TopCommandTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Holders_and_keys_are_summed_and_the_first_view_names_what_stands_out()
+    {
+        await _cluster.AddAsync(Everything("ann", "10.0.0.1"), Everything("ann", "10.0.0.1"), Response(60));
+        Assert.Contains("""
+            Hottest key: ann (90% of calls)
+            Most failed compare-and-swaps: ann at 10.0.0.1 (2/s)
+            Most connections: ann at 10.0.0.1 (800)
+            Most lagging watchers: ann at 10.0.0.1 (2)
+            Oldest running call: Range from ann at 10.0.0.1:9 (16s)
+            """, await _cluster.RunAsync("top"));
+        Assert.Contains("""
+            USER  HOST      CONNS  CALLS  STREAMS  LEASES  WATCHERS  LAGGING
+            ann   10.0.0.1  800    0      0        6       0         2
+
+            m3 runs an earlier release, which reports no keys, holders or running calls.
+            4 of 10 leases have no known holder.
+            """, await _cluster.RunAsync("top --by=holder"));
+        Assert.Contains("\"connections\":800,", await _cluster.RunAsync("top --by=holder -w json"));
+        Assert.Contains("{\"age_ms\":16000,\"member\":\"m1\"", await _cluster.RunAsync("top --by=call -w json"));
+    }
+
+    [Theory]
+    [InlineData("kube-apiserver-etcd-client", "192.168.100.200")]
+    [InlineData("system:serviceaccount:kube-system:generic-garbage-collector", "2001:db8:1111:2222:3333:4444:5555:6666")]
+    public async Task Every_view_fits_80_columns_without_cutting_a_name(string user, string host)
+    {
+        await _cluster.AddAsync(Everything(user, host), Everything("ann", "10.0.0.1"), null);
+        foreach (string view in s_views)
+        {
+            string output = await _cluster.RunAsync($"top {view}");
+            Assert.DoesNotMatch(".{81}", output);
+            Assert.Contains(user, output.Split("\n\n")[1]);
+        }
+    }
+
+    [Fact]
     public async Task Names_and_prefixes_are_escaped_in_text_and_exact_in_JSON()
     {
         const string Name = "\e[2J\n\u202e";
-        await _cluster.AddAsync(new CallLoadResponse(Response(60, Caller(Name, 1))) { Prefixes = { Prefix($"{Name}/", 1) } });
-        foreach (string flags in (string[])["--by=caller", "--by=user", "--by=prefix", "-w table"])
+        await _cluster.AddAsync(Everything(Name, "10.0.0.1"));
+        foreach (string flags in s_views.Append("-w table"))
         {
             string output = await _cluster.RunAsync($"top {flags}");
             Assert.Contains(@"""\x1b[2J\n\u202e", output);
@@ -130,6 +170,7 @@ public sealed class TopCommandTests : IAsyncDisposable
     [InlineData("--window=0s", "--window must be")]
     [InlineData("--window=61m", "--window must be")]
     [InlineData("--by=prefix --depth=7", "--depth must be")]
+    [InlineData("--by=holder --sort=bytes", "takes neither")]
     [InlineData("--depth=1", "--depth needs --by=prefix")]
     [InlineData("--limit=-1", "invalid argument \"-1\"")]
     [InlineData("-w fields", "--write-out must be simple, table or json")]
@@ -148,6 +189,24 @@ public sealed class TopCommandTests : IAsyncDisposable
         Total = new Load { Calls = callers.Sum(caller => caller.Load.Calls) },
         Callers = { callers },
     };
+
+    /// <summary>Has a name in each place that can have one.</summary>
+    private static CallLoadResponse Everything(string name, string host)
+    {
+        var key = ByteString.CopyFromUtf8(name);
+        CallLoadResponse response = Response(60, Caller(name, 1000, host));
+        response.Total.Conflicts = response.Callers[0].Load.Conflicts = 60;
+        response.Prefixes.Add(Prefix($"{name}/", 1));
+        response.Keys.Add(new KeyLoad { Key = key, Load = new Load { Calls = 900 } });
+        response.Held = new HeldResources
+        {
+            Holders = { new Holder { User = name, Host = host, Connections = 400, Leases = 3, LaggingWatchers = 1 } },
+            Calls = { new RunningCall { User = name, Address = $"{host}:9", Method = "Range", Key = key, AgeMs = 16_000 } },
+            Leases = 10,
+            AttributedLeases = 3,
+        };
+        return response;
+    }
 
     private static CallerLoad Caller(string user, int calls, string host = "10.0.0.1")
     {

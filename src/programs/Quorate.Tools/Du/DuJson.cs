@@ -27,6 +27,7 @@ internal static class DuJson
         json.WriteNumber("db_size_in_use", response.DbSizeInUse);
         json.WriteNumber("quota", response.Quota);
         json.WriteNumber("quota_used", response.QuotaUsed);
+        json.WriteNumber("leases", response.Leases);
         json.WriteBoolean("restricted", response.Restricted);
         json.WriteBoolean("approximate", response.Approximate);
         json.WriteBoolean("live_only", response.LiveOnly);

@@ -7,6 +7,9 @@ namespace Quorate.Tools.Du;
 /// <param name="format">simple, table or json.</param>
 internal sealed class DuOutput(SpaceResponse response, string format, bool isHex = false)
 {
+    /// <summary>A row of about 40 bytes, on pages that are half full.</summary>
+    private const int LeaseBytes = 80;
+
     public override string ToString()
     {
         if (format == "json")
@@ -80,6 +83,12 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
         {
             yield return $"Quota: {GoText.Size(response.QuotaUsed)} of {GoText.Size(response.Quota)} used "
                 + $"({Percent(response.QuotaUsed, response.Quota)}).";
+        }
+
+        if (response.Leases > 0)
+        {
+            yield return $"Leases: {response.Leases}, which take about {GoText.Size(response.Leases * LeaseBytes)}. "
+                + "\"etcdctl top --by=holder\" shows who holds them.";
         }
 
         yield return $"Each revision counts with its key, its value and {Footprint.RevisionOverhead} bytes.";

@@ -17,8 +17,9 @@ internal static class CallsCommand
     private static readonly Flag<string> s_caller = Flag.Text("caller", "",
         "Show only the calls of this user, or of certificates with this common name");
     private static readonly Flag<IReadOnlyList<string>> s_kind = Flag.List("kind", "",
-        "Kinds of calls: write, delete, admin, failed (includes refused), slow or all. By default, all with a key or "
-        + "--caller, and otherwise delete and admin").Suggest("write", "delete", "admin", "failed", "slow", "all");
+        "Kinds of calls: write, delete, admin, failed (includes refused), slow, login or all. By default, all but login with "
+        + "a key or --caller, and otherwise delete and admin")
+        .Suggest("write", "delete", "admin", "failed", "slow", "login", "all");
     private static readonly Flag<bool> s_slow = Flag.Boolean("slow",
         "Show why writes are slow: slow calls with their time in queue, commit and apply, and any slow disk or link");
     private static readonly Flag<int> s_limit = CommonFlags.Limit(30, "Number of calls to show, the newest last", max: 10_000);
@@ -91,6 +92,6 @@ internal static class CallsCommand
         [] when flags.Get(s_slow) => [Kind.Slow],
         [] when !isFiltered => [Kind.Delete, Kind.Admin],
         var names => CallsReport.ParseKinds(names)
-            ?? throw CommandException.BadArguments("--kind must be all, or a list of write, delete, admin, failed and slow"),
+            ?? throw CommandException.BadArguments("--kind must be all, or a list of write, delete, admin, failed, slow, login"),
     };
 }

@@ -9,8 +9,10 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "top": who loads the cluster.</summary>
 internal static class TopCommand
 {
-    private static readonly Flag<string> s_by = Flag.Choice("by", "caller", ["caller", "user", "prefix", "member"],
-        "What the rows are: caller (user and host), user, prefix or member");
+    private static readonly Flag<string> s_by = Flag.Choice("by", "caller",
+        ["caller", "user", "prefix", "key", "member", "holder", "call"],
+        "What the rows are: caller (user and host), user, prefix, key or member for the load; holder for the connections, "
+        + "leases and watchers that each caller has now; call for running calls, the oldest first");
     private static readonly Flag<string> s_sort = Flag.Choice("sort", "share", TopReport.Sorts,
         "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together)");
     private static readonly Flag<TimeSpan> s_window = Flag.Duration("window", "1m0s",
@@ -24,7 +26,8 @@ internal static class TopCommand
     private static readonly TimeSpan s_refresh = TimeSpan.FromSeconds(2);
 
     public static readonly CtlCommand Command = new("top", "[options]",
-        "Shows who loads the cluster, summed over all members. TIME/S is how long calls were in progress per second. On a "
+        "Shows who loads the cluster, summed over all members. TIME is how long calls were in progress per second, and FAILED "
+        + "counts errors and failed compare-and-swaps; -w table has more figures. On a "
         + "terminal it refreshes until you press Ctrl+C; in a pipe it prints once. Users without the root role see only "
         + "themselves", "etcdctl top --by=prefix --sort=bytes", flags => flags
             .Add(s_by, s_sort, s_window, s_depth, s_once, s_limit, CommonFlags.SimpleTableOrJson),
@@ -59,6 +62,8 @@ internal static class TopCommand
     {
         _ when context.Arguments.Count > 0 => "top takes no arguments",
         var flags when flags.IsSet(s_depth) && flags.Get(s_by) != "prefix" => "--depth needs --by=prefix",
+        var flags when flags.Get(s_by) is "holder" or "call" && (flags.IsSet(s_sort) || flags.IsSet(s_window)) =>
+            $"--by={flags.Get(s_by)} shows the present, and takes neither --sort nor --window",
         _ => null,
     };
 
@@ -85,14 +90,19 @@ internal static class TopCommand
         FlagSet flags = context.Flags;
         TopReport report =
             await TopReport.ReadAsync(client, flags.Get(s_window), flags.Get(s_sort), cancellation).ConfigureAwait(false);
-        IEnumerable<TopRow> rows = flags.Get(s_by) switch
+        (string by, TimeSpan window) = (flags.Get(s_by), flags.Get(s_window));
+        var load = new LoadView(report, by, isWide: context.Format == "table", context.IsHex);
+        TopView view = by switch
         {
-            "prefix" when report.IsOwnOnly =>
-                throw new CommandException(ExitCodes.Error, "permission denied: --by=prefix needs the root role"),
-            "prefix" => report.ByPrefix((int)flags.Get(s_depth)),
-            "member" => report.ByMember(),
-            var by => report.ByCaller(withHost: by == "caller"),
+            "prefix" or "key" when report.IsOwnOnly =>
+                throw new CommandException(ExitCodes.Error, $"permission denied: --by={by} needs the root role"),
+            "prefix" => load.Of(report.ByPrefix((int)flags.Get(s_depth)), window),
+            "key" => load.Of(report.ByKey(), window),
+            "member" => load.Of(report.ByMember(), window),
+            "holder" => HeldViews.OfHolders(report),
+            "call" => HeldViews.OfCalls(report, context.IsHex),
+            _ => load.Of(report.ByCaller(withHost: by == "caller"), window),
         };
-        return new TopOutput(report, flags.Get(s_by), [.. rows], flags.Get(s_limit), flags.Get(s_window), context.IsHex);
+        return new TopOutput(report, by, view, flags.Get(s_limit));
     }
 }

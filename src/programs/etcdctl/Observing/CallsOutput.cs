@@ -43,6 +43,7 @@ internal sealed class CallsOutput(CallsReport report, Printer printer)
             json.Truth("is_truncated", access.IsTruncated);
         }));
         json.Number("omitted_keys", call.OmittedKeys);
+        json.Number("repeats", call.Repeats);
         json.OptionalText("subject", call.Subject);
         json.Number("revision", call.Revision);
         json.Name("outcome").Text(call.Outcome);

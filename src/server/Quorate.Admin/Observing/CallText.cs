@@ -46,6 +46,7 @@ internal static class CallText
             .. call.Keys.OrderByDescending(access => access.Action).Take(ShownKeys).Select(access => TextOf(call, access, isHex)),
             more > 0 ? $"{more} more" : "", Cells.Text(call.Subject), Cells.Text(call.Error),
             IsUncertain(call) ? "may have taken effect" : "",
+            call.Repeats > 0 ? $"the last of {call.Repeats + 1} such calls" : "",
         ];
         return string.Join("; ", parts.Where(part => part.Length > 0));
     }

@@ -2,6 +2,7 @@ using Quorate.Client;
 using Quorate.Client.Members;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
+using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Admin.Observing;
@@ -40,13 +41,18 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     /// <summary>Returns the kinds for a request; null if a name is unknown.</summary>
     public static Kind[]? ParseKinds(IReadOnlyList<string> names)
     {
-        Kind[] kinds = names is ["all"] ? []
+        Kind[] kinds = names is ["all"] ? Enum.GetValues<Kind>()[1..]
             : [.. names.Select(name => Array.Find(Enum.GetValues<Kind>(), each => CallText.NameOf(each) == name.Trim()))];
         return kinds.Contains(Kind.Unspecified) ? null : kinds;
     }
 
     public IEnumerable<string> Notes()
     {
+        if (FindUnrecordedChange() is { } change)
+        {
+            yield return change;
+        }
+
         if (_responses.Any(each => each.Response.More) || _responses.Sum(each => each.Response.Records.Count) > Records.Length)
         {
             yield return "Older calls match as well; raise --limit, or select with --kind, to see them.";
@@ -79,6 +85,33 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         IEnumerable<string> starts =
             _responses.Select(each => $"{Cells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
         yield return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
+    }
+
+    /// <summary>Without this, readers would take the last listed call for the cause of the key's present state.</summary>
+    private string? FindUnrecordedChange()
+    {
+        CallListResponse? latest = _responses.Select(each => each.Response).Where(each => each.HasModRevision)
+            .MaxBy(each => each.Header.Revision);
+        if (latest is null || (request.Kinds.Count > 0 && !request.Kinds.Contains(Kind.Write)))
+        {
+            return null;
+        }
+
+        string key = Cells.Key(request.Key.Span, isHex: false);
+        long written = LastRevision(access => access.Action == Action.Put
+            && (access.IsTruncated ? request.Key.Span.StartsWith(access.Key.Span) : access.Key == request.Key));
+        long deleted = LastRevision(access => access.Deleted > 0 && (access.Key == request.Key || !access.RangeEnd.IsEmpty));
+        return latest.ModRevision switch
+        {
+            > 0 when written < latest.ModRevision =>
+                $"The current value of {key} is from revision {latest.ModRevision}, which has no record here.",
+            0 when written > deleted && written <= latest.Header.Revision =>
+                $"{key} no longer exists, and its deletion has no record here.",
+            _ => null,
+        };
+
+        long LastRevision(Func<KeyAccess, bool> matches) =>
+            Records.Where(each => each.Call.Keys.Any(matches)).Select(each => each.Call.Revision).DefaultIfEmpty().Max();
     }
 
     /// <summary>Any fault of a member can slow the cluster down, because the quorum must then wait for the others.</summary>

@@ -13,6 +13,14 @@ internal static class Cells
 
     public static string Name(string name) => name.Length == 0 ? None : GoText.Plain(GoText.ToBytes(name));
 
+    /// <summary>Names a caller within a sentence.</summary>
+    public static string Who(string user, string host) => (user, host) switch
+    {
+        ("", "") => "a local client",
+        ("", _) or (_, "") => Name(user + host),
+        _ => $"{Name(user)} at {Name(host)}",
+    };
+
     public static string NameOf(Member member) => member.Name.Length > 0 ? member.Name : member.ID.ToString("x");
 
     /// <summary>Escapes what is not printable in a text of several words.</summary>

@@ -16,6 +16,9 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     /// <summary>A folder is left out if the subfolders that are listed instead have this share of it.</summary>
     private const double NearlyAll = 0.95;
 
+    /// <summary>The share of all calls from which a key stands out.</summary>
+    private const double Hot = 0.05;
+
     private readonly CallLoadResponse[] _responses = [.. members.Select(each => each.Response).OfType<CallLoadResponse>()];
 
     public TopRow Total => field ??= new TopRow { Loads = [.. _responses.Select(each => (each.Total, each.DurationMs))] };
@@ -23,6 +26,11 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     public TimeSpan Duration => TimeSpan.FromMilliseconds(_responses.Select(each => each.DurationMs).DefaultIfEmpty().Max());
 
     public bool IsOwnOnly => _responses.Any(each => each.IsOwnOnly);
+
+    public string Sort => sort;
+
+    public HeldReport Held => field ??= new HeldReport(
+        [.. members.Where(each => each.Response is not null).Select(each => (Cells.NameOf(each.Member), each.Response!.Held))]);
 
     public string Summary
     {
@@ -75,6 +83,34 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
             ? rows.Where(row => DepthOf(row.Prefix) == depth
                 || (DepthOf(row.Prefix) < depth && !AreNearlyAll([.. children[row.Prefix]], row)))
             : rows.Where(row => !children[row.Prefix].Any(child => AreNearlyAll([child], row))));
+    }
+
+    public IEnumerable<TopRow> ByKey() => Rank(
+        from response in _responses
+        from each in response.Keys
+        group (each.Load, response.DurationMs) by (each.Key, each.IsTruncated) into same
+        select new TopRow { Prefix = same.Key.Key, IsTruncated = same.Key.IsTruncated, Loads = [.. same] });
+
+    /// <summary>Names what stands out in the views other than the load by caller, so that one look finds it.</summary>
+    public IEnumerable<string> Highlights(bool isHex)
+    {
+        if (ByKey().MaxBy(row => row.Rate(load => load.Calls)) is { } key
+            && ShareOf(key, load => load.Calls) is >= Hot and var share)
+        {
+            yield return $"Hottest key: {key.KeyText(isHex)} ({Math.Min(100, Math.Round(100 * share))}% of calls)";
+        }
+
+        if (Total.Sum(load => load.Conflicts) > 0
+            && ByCaller(withHost: true).MaxBy(row => row.Rate(load => load.Conflicts)) is { } loser)
+        {
+            yield return $"Most failed compare-and-swaps: {Cells.Who(loser.Name, loser.Host)} "
+                + $"({Cells.Number(loser.Rate(load => load.Conflicts))}/s)";
+        }
+
+        foreach (string line in Held.Highlights())
+        {
+            yield return line;
+        }
     }
 
     /// <summary>Says what the figures do not cover.</summary>

@@ -4,18 +4,23 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.Admin.Observing;
 
-/// <summary>The load of a caller, a prefix or a member, summed over the members that report it.</summary>
+/// <summary>The load of a caller, a prefix, a key or a member, summed over the members that report it.</summary>
 internal sealed class TopRow
 {
     /// <summary>The titles of <see cref="Figures"/>.</summary>
-    public static readonly string[] Titles = ["Calls/s", "Writes/s", "Errors/s", "In/s", "Out/s", "Time/s", "Watchers"];
+    public static readonly string[] Titles =
+        ["Calls/s", "Writes/s", "Errors/s", "In/s", "Out/s", "Time/s", "Watchers", "Conflicts/s"];
 
     /// <summary>The user or the member; for a part, the method.</summary>
     public string Name { get; init; } = "";
 
     public string Host { get; init; } = "";
 
+    /// <summary>The prefix or the key.</summary>
     public ByteString Prefix { get; init; } = ByteString.Empty;
+
+    /// <summary>Whether the key is longer than <see cref="Prefix"/>.</summary>
+    public bool IsTruncated { get; init; }
 
     /// <summary>The largest parts of a caller's load.</summary>
     public IReadOnlyList<TopRow> Parts { get; init; } = [];
@@ -32,8 +37,10 @@ internal sealed class TopRow
         Cells.Number(Rate(load => load.Calls)), Cells.Number(Rate(load => load.Writes)),
         Cells.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
         GoText.Size((long)Rate(load => load.ResponseBytes)), Cells.Duration(Rate(load => load.DurationUs)),
-        Cells.Number(Sum(load => load.Watchers)),
+        Cells.Number(Sum(load => load.Watchers)), Cells.Number(Rate(load => load.Conflicts)),
     ];
+
+    public string KeyText(bool isHex) => Cells.Key(Prefix.Span, isHex) + (IsTruncated ? "..." : "");
 
     public string Mostly(bool isHex) => Parts switch
     {

@@ -65,7 +65,7 @@ public sealed class ConsoleIncidentTests : IAsyncDisposable
     private async Task ListPodsInLoopAsync(EtcdClient client)
     {
         await Parallel.ForAsync(0, 400, async (_, stop) => await client.GetPrefixAsync(Pods, stop));
-        await AnswersAsync("top --window=10m", $"MOSTLY\ndashboard +127.* Range {Pods}\n");
+        await AnswersAsync("top --window=10m", $"MOSTLY\ndashboard +127.*\\s+Range {Pods}\n");
     }
 
     private async Task DeleteSecretAsync(EtcdClient client)

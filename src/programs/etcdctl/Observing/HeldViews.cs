@@ -1,0 +1,33 @@
+using Quorate.Admin.Observing;
+
+namespace Quorate.Etcdctl.Observing;
+
+/// <summary>The views of "top" that show the present instead of a window.</summary>
+internal static class HeldViews
+{
+    public static TopView OfHolders(TopReport report) => new("What callers hold now:", HeldReport.HolderTitles,
+    [
+        .. report.Held.Holders.Select(holder => new TopView.Row(HeldReport.CellsOf(holder), json =>
+        {
+            json.Name("user").Text(holder.User);
+            json.Name("host").Text(holder.Host);
+            Array.ForEach(HeldReport.Figures, figure => json.Always(figure.Name, figure.Of(holder)));
+        })),
+    ], [.. NotesOf(report), .. report.Held.NotesOnHolders()]);
+
+    public static TopView OfCalls(TopReport report, bool isHex) => new("Running calls, without streams:", HeldReport.CallTitles,
+    [
+        .. report.Held.Calls.Select(each => new TopView.Row(HeldReport.CellsOf(each.Member, each.Call, isHex), json =>
+        {
+            json.Always("age_ms", each.Call.AgeMs);
+            json.Name("member").Text(each.Member);
+            json.Name("user").Text(each.Call.User);
+            json.Name("address").Text(each.Call.Address);
+            json.Name("method").Text(each.Call.Method);
+            json.Bytes("key", each.Call.Key);
+        })),
+    ], [.. NotesOf(report), .. report.Held.NotesOnCalls()]);
+
+    private static IEnumerable<string> NotesOf(TopReport report) =>
+        report.Notes(window: TimeSpan.Zero).Concat(report.Held.NotesOnVersions());
+}

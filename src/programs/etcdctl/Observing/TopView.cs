@@ -1,0 +1,14 @@
+using Quorate.Etcdctl.Output;
+
+namespace Quorate.Etcdctl.Observing;
+
+/// <summary>The rows of "top" for one value of --by.</summary>
+/// <param name="Notes">What these rows do not cover.</param>
+internal sealed record TopView(string Summary, string[] Titles, TopView.Row[] Rows, string[] Notes)
+{
+    /// <summary>What stands out in the other views.</summary>
+    public string[] Highlights { get; init; } = [];
+
+    /// <param name="WriteFields">Writes the fields of its JSON object.</param>
+    internal sealed record Row(string[] Cells, Action<JsonWriter> WriteFields);
+}
