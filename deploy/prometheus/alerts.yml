@@ -32,7 +32,7 @@ groups:
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|other"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
