@@ -1,6 +1,7 @@
 import { addressFault, ApiError, call, observer, refreshSession, session } from './parts/api.js';
 import { fill, h } from './parts/dom.js';
 import { faultView, outageView } from './parts/fault.js';
+import { clusterView, identify } from './parts/identity.js';
 import { notify, ask } from './parts/notice.js';
 import { here, link } from './parts/route.js';
 
@@ -53,6 +54,7 @@ async function draw() {
   document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
   const [{ view }] = await Promise.all([known.load(), refreshSession()]);
   drawAccount();
+  void identify().then(() => fill(/** @type {HTMLElement} */ (document.getElementById('cluster')), clusterView()));
   if (signal.aborted) {
     return;
   }

@@ -164,16 +164,16 @@ export function toParameter(key) {
 /** @param {string} parameter */
 export const fromParameter = (parameter) => (parameter.startsWith('~') && fromHex(parameter.slice(1))) || toBytes(parameter);
 
-/** @param {number} count */
+/** @param {number} count Bytes, which are shown in powers of 1000 as by etcdctl. */
 export function size(count) {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
+  const units = ['B', 'kB', 'MB', 'GB', 'TB'];
   let unit = 0;
-  while (count >= 1024 && unit < units.length - 1) {
-    count /= 1024;
+  while (count >= 1000 && unit < units.length - 1) {
+    count /= 1000;
     unit++;
   }
 
-  return `${unit === 0 || count >= 100 ? Math.round(count) : count.toFixed(1)} ${units[unit]}`;
+  return `${unit === 0 || count >= 9.95 ? Math.round(count) : count.toFixed(1)} ${units[unit]}`;
 }
 
 /** @param {string} decimal */

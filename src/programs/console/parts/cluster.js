@@ -14,6 +14,7 @@ import { observeMembers } from './direct.js';
  * @property {boolean} isLeader
  * @property {boolean} isUp Whether it is known to take part in the cluster.
  * @property {string} condition A MemberCondition, in lower case.
+ * @property {string | null} [quorateVersion] Missing for Go etcd.
  * @property {number} lag Entries of the log that it has not applied yet.
  * @property {string | null} obstacle Why it cannot be removed.
  * @property {Status | null} status Null if there is no response from it.

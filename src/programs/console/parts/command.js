@@ -79,8 +79,11 @@ export function tell(
   // A shell would cut the key at the zero, and the command would affect other keys.
   const warning = data.some((bytes) => bytes.includes(0)) ? '# No argument can contain a zero byte: ' : '';
   const user = session.user ? [`--user=${session.user}`] : [];
-  const text =
-    warning + before + [program, `--endpoints=${endpoint}`, ...session.flags, ...user, ...words].map(quote).join(' ') + after;
+  const flags = [`--endpoints=${endpoint}`, ...session.flags, ...user];
+
+  // etcdctl refuses a flag whose variable is set as well.
+  const unset = flags.flatMap((flag) => ['-u', `ETCDCTL_${flag.slice(2).split('=')[0].toUpperCase().replaceAll('-', '_')}`]);
+  const text = warning + before + ['env', ...unset, program, ...flags, ...words].map(quote).join(' ') + after;
   const place = isMinor ? 1 : 0;
   if (recent[place] !== text) {
     recent.splice(place, 0, text);

@@ -1,4 +1,5 @@
 import { fill, h } from './dom.js';
+import { clusterView } from './identity.js';
 
 /**
  * Says something at the edge of the page for some seconds; errors stay until they are dismissed.
@@ -20,7 +21,7 @@ export function notify(text, kind = 'done') {
 }
 
 /**
- * Shows a dialog and waits for its end.
+ * Shows a dialog, which names the cluster, and waits for its end.
  *
  * @template T
  * @param {string} title
@@ -36,6 +37,7 @@ export function ask(title, content) {
     fill(
       dialog,
       heading,
+      clusterView(),
       content((value) => {
         result = value;
         dialog.close();

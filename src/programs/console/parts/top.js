@@ -6,7 +6,7 @@ import { choice, fill, h, repeat } from './dom.js';
 import { link } from './route.js';
 import { LiveTable } from './table.js';
 
-/** @typedef {{ user: string, prefix: string, name: string, host: string, figures: string[], mostly: string }} Row */
+/** @typedef {{ user: string, prefix: string, isTruncated: boolean, name: string, host: string, figures: string[], mostly: string }} Row */
 
 const INTERVAL = 5000;
 const ROWS = 15;
@@ -56,30 +56,37 @@ export function drawTop(place, parameters, signal) {
  * @param {AbortSignal} signal
  */
 async function follow(place, seconds, sort, signal) {
-  for (const by of ['prefix', 'caller']) {
+  told('top', '--by=call');
+  told('top', '--by=holder');
+  for (const by of ['key', 'prefix', 'caller']) {
     told('top', `--by=${by}`, `--window=${seconds}s`, `--sort=${sort}`);
   }
 
   const [fault, about] = [h('p', { class: 'fault', role: 'alert' }), h('div', {}, notesView(['Reading…']))];
   fill(place, fault, about);
-  /** @type {Record<string, LiveTable<Row>> | undefined} */
+  /** @type {Record<string, LiveTable<any>> | undefined} */
   let tables;
   const refresh = async () => {
     const top = await backend('top', { seconds, sort, limit: ROWS }, { signal });
     if (!tables) {
-      tables = tablesOf(top.titles);
-      place.append(tables.callers.element, tables.prefixes.element);
+      tables = {
+        ...tablesOf(top.titles),
+        holders: textTable('Held now', top.holders.titles, (index) => index > 1),
+        calls: textTable('Running calls', top.calls.titles, (index) => index === 0),
+      };
+      place.append(...Object.values(tables).map((table) => table.element));
     }
 
     for (const [name, table] of Object.entries(tables)) {
       table.element.hidden = !top[name];
-      table.update(top[name]?.rows ?? []);
+      const rows = top[name]?.rows ?? [];
+      table.update(top[name]?.titles ? [...rows.entries()] : rows);
       if (top[name]?.omitted) {
-        top.notes.push(`Smaller ${name} that are left out: ${top[name].omitted}.`);
+        top.notes.push(`${name === 'calls' ? 'Younger' : 'Smaller'} ${name} that are left out: ${top[name].omitted}.`);
       }
     }
 
-    fill(about, h('p', {}, top.summary), notesView(top.notes));
+    fill(about, h('p', {}, top.summary), h('p', { class: 'news lines' }, top.highlights.join('\n')), notesView(top.notes));
   };
   const explain = (/** @type {Error} */ error) => {
     if (!isUnsupported(error)) {
@@ -91,14 +98,32 @@ async function follow(place, seconds, sort, signal) {
   await repeat(() => refresh().catch(explain), INTERVAL, signal, fault);
 }
 
+/** @type {(caption: string, titles: string[], isNumber: (index: number) => boolean) => LiveTable<[number, string[]]>} */
+const textTable = (caption, titles, isNumber) =>
+  new LiveTable(
+    caption,
+    titles.map((title, index) => ({
+      title,
+      isNumber: isNumber(index),
+      cell: (/** @type {[number, string[]]} */ [, cells]) => cells[index],
+    })),
+    ([position]) => String(position),
+  );
+
 /** @param {string[]} titles Of the figures. */
 function tablesOf(titles) {
   const figures = titles.map((title, index) => ({ title, isNumber: true, cell: (/** @type {Row} */ row) => row.figures[index] }));
   const userLink = (/** @type {Row} */ { user, name }) =>
-    user ? h('a', { href: link('calls', { user, kind: 'all' }) }, h('bdi', {}, name)) : name;
+    user ? h('a', { href: link('calls', { user }) }, h('bdi', {}, name)) : name;
   const prefixLink = (/** @type {Row} */ row) => {
     const prefix = fromBase64(row.prefix);
     return h('a', { href: link('keys', { prefix: toParameter(prefix) }) }, h('bdi', {}, show(prefix) || 'all keys'));
+  };
+  const keyLink = (/** @type {Row} */ row) => {
+    const key = fromBase64(row.prefix);
+    return row.isTruncated
+      ? [prefixLink(row), '…']
+      : h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key)));
   };
   return {
     callers: new LiveTable(
@@ -115,6 +140,14 @@ function tablesOf(titles) {
       'Prefixes',
       [{ title: 'Prefix', isHeading: true, cell: prefixLink, state: (row) => row.prefix }, ...figures],
       (row) => row.prefix,
+    ),
+    keys: new LiveTable(
+      'Hot keys',
+      [
+        { title: 'Key', isHeading: true, cell: keyLink, state: (row) => row.prefix },
+        ...figures.filter(({ title }) => title !== 'Watchers'),
+      ],
+      (row) => `${row.prefix} ${row.isTruncated}`,
     ),
   };
 }

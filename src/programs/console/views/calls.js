@@ -4,6 +4,8 @@ import { choice, fill, h } from '../parts/dom.js';
 import { link } from '../parts/route.js';
 
 const ROWS = 100;
+const ALL_BUT_LOGINS = 'write,delete,admin,failed,slow';
+const ABOUT_READS = 'Reads are recorded only if they were slow or refused.';
 
 const KINDS = {
   '': 'Automatic',
@@ -13,12 +15,14 @@ const KINDS = {
   admin: 'Administration',
   failed: 'Failed or refused',
   slow: 'Slow',
+  login: 'Logins',
 };
 
 /** @type {Record<string, string>} */
 const HINTS = {
-  'delete,admin': 'Deletions, lease expiries and administrative changes. A key or a caller selects all kinds.',
-  all: 'Reads are recorded only if they were slow or refused.',
+  'delete,admin': 'Deletions, lease expiries and administrative changes. A key or a caller selects all kinds but logins.',
+  all: ABOUT_READS,
+  [ALL_BUT_LOGINS]: ABOUT_READS,
   slow: 'Queue is the time until a write entered the log, commit until a quorum had stored it, and apply until it took effect.',
 };
 
@@ -37,7 +41,7 @@ export async function view(page, parameters, signal) {
   }
 
   const draw = async () => {
-    const kind = chosen.kind || (chosen.key || chosen.user ? 'all' : 'delete,admin');
+    const kind = chosen.kind || (chosen.key || chosen.user ? ALL_BUT_LOGINS : 'delete,admin');
     const selection = { key: fromParameter(chosen.key ?? ''), isPrefix: !chosen.exact, user: chosen.user, kind, limit: ROWS };
     const list = h('div');
     fill(results, Object.hasOwn(HINTS, kind) && h('p', { class: 'hint' }, HINTS[kind]), list);

@@ -10,15 +10,18 @@ import { drawPast } from '../parts/past.js';
 import { link } from '../parts/route.js';
 import { duration, marks, timeOf } from '../parts/times.js';
 import { trail } from '../parts/trail.js';
+import { treeView } from '../parts/tree.js';
 import { valueView } from '../parts/values.js';
 
 /** @typedef {import('../parts/api.js').KeyValue} KeyValue */
 
 /** @type {import('../main.js').View} */
-export async function view(page, parameters, signal) {
+export async function view(frame, parameters, signal) {
   const key = fromParameter(parameters.get('key') ?? '');
   const wanted = Number(parameters.get('revision') ?? 0);
   const separator = parameters.get('separator') || '/';
+  const page = h('div');
+  frame.append(h('div', { class: 'beside' }, treeView(key, separator, signal), page));
   const news = h('p', { class: 'news', role: 'status' });
   const now = h('section', {});
   const calls = h('section', { class: 'calls' });

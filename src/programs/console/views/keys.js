@@ -1,23 +1,17 @@
 import { call, range } from '../parts/api.js';
-import { after, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
+import { endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { faultView } from '../parts/fault.js';
+import { flat, PAGE, tree } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { ask, confirm, notify } from '../parts/notice.js';
 import { go, link } from '../parts/route.js';
 import { trail } from '../parts/trail.js';
 
-/**
- * @typedef {import('../parts/api.js').KeyValue} KeyValue
- *
- * @typedef {object} Entry A key, or a folder: all keys up to the next separator.
- * @property {Uint8Array} key
- * @property {KeyValue | null} pair Null for a folder.
- */
+/** @typedef {import('../parts/folders.js').Entry} Entry */
 
-/** Keys that are read at a time: to show them, and to look for a part of their names. */
-const PAGE = 200;
+/** Keys that are read at a time to look for a part of their names. */
 const FILTERED_PAGE = 5000;
 
 /** @type {import('../main.js').View} */
@@ -126,85 +120,6 @@ function controls(state) {
     h('a', { class: 'button', href: link('keys', { ...state, flat: !state.flat }) }, state.flat ? 'As a tree' : 'As a list'),
   );
 }
-
-/**
- * All keys with a prefix, a page at a time.
- *
- * @param {Uint8Array} prefix
- * @param {number} limit
- * @param {AbortSignal} signal
- * @returns {AsyncGenerator<Entry[], void>}
- */
-async function* flat(prefix, limit, signal) {
-  const end = endOfPrefix(prefix);
-  for (let from = prefix, more = true; more;) {
-    const found = await range(from, { end, limit, keysOnly: true, signal });
-    yield found.pairs.map((pair) => ({ key: pair.key, pair }));
-    more = found.more;
-    from = after(found.pairs.at(-1)?.key ?? from);
-  }
-}
-
-/**
- * What is directly in a folder. Folders in it are jumped over, however much is in them.
- *
- * @param {Uint8Array} prefix
- * @param {Uint8Array} separator
- * @param {AbortSignal} signal
- * @returns {AsyncGenerator<Entry[], void>}
- */
-async function* tree(prefix, separator, signal) {
-  const end = endOfPrefix(prefix);
-  /** @type {Uint8Array | null} */
-  let folder = null;
-  for (let from = prefix, more = true; more;) {
-    const found = await range(from, { end, limit: PAGE, keysOnly: true, signal });
-    /** @type {Entry[]} */
-    const entries = [];
-    for (const pair of found.pairs) {
-      if (folder && startsWith(pair.key, folder)) {
-        continue;
-      }
-
-      const cut = endOfName(pair.key, separator, prefix.length);
-      folder = cut < 0 ? null : pair.key.slice(0, cut);
-      entries.push({ key: folder ?? pair.key, pair: folder ? null : pair });
-    }
-
-    yield entries;
-    more = found.more;
-    from = folder ? endOfPrefix(folder) : after(found.pairs.at(-1)?.key ?? from);
-  }
-}
-
-/**
- * @param {Uint8Array} key
- * @param {Uint8Array} separator
- * @param {number} from
- * @returns {number} The place behind the separator that ends the first name; -1 if none does.
- */
-function endOfName(key, separator, from) {
-  let at = from;
-  while (startsWith(key, separator, at)) {
-    at += separator.length;
-  }
-
-  for (; at <= key.length - separator.length; at++) {
-    if (startsWith(key, separator, at)) {
-      return at + separator.length;
-    }
-  }
-
-  return -1;
-}
-
-/**
- * @param {Uint8Array} bytes
- * @param {Uint8Array} start
- * @param {number} [at]
- */
-const startsWith = (bytes, start, at = 0) =>
-  bytes.length >= at + start.length && start.every((byte, index) => bytes[at + index] === byte);
 
 /**
  * @param {Entry} entry

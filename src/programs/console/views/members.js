@@ -50,7 +50,14 @@ export async function view(page, _, signal) {
         title: 'Role',
         cell: ({ member }) => (member.isLeader ? 'leader' : member.isLearner ? 'learner' : member.name && 'follower'),
       },
-      { title: 'Version', cell: ({ member }) => member.status?.version ?? '' },
+      {
+        title: 'Version',
+        cell: ({ member: { quorateVersion, status } }) => [
+          quorateVersion && h('div', {}, `Quorate ${quorateVersion}`),
+          status && h('div', { class: quorateVersion && 'about' }, `etcd ${status.version}`),
+        ],
+        state: ({ member }) => `${member.quorateVersion} ${member.status?.version}`,
+      },
       { title: 'Raft index', cell: ({ member }) => member.status?.index ?? '', isNumber: true },
       {
         title: 'Lag',
@@ -61,7 +68,7 @@ export async function view(page, _, signal) {
       {
         title: 'Database',
         cell: ({ member: { status }, limitsOthers }) => status && databaseCell(status, limitsOthers),
-        state: ({ member: { status }, limitsOthers }) => `${status?.size} ${status?.used} ${status?.quota} ${limitsOthers}`,
+        state: ({ member: { status }, limitsOthers }) => `${status?.size} ${status?.quota} ${limitsOthers}`,
         isNumber: true,
       },
       { title: 'Latency', cell: ({ latency }) => latency, isNumber: true },
@@ -200,7 +207,9 @@ const databaseCell = (status, limitsOthers) =>
     'div',
     {},
     h('div', {}, size(status.size)),
-    status.size > 0 && h('div', { class: 'about' }, `${Math.round((100 * status.used) / status.size)} % in use`),
+    status.quota > 0 &&
+      status.quota < Infinity &&
+      h('div', { class: 'about' }, `${Math.round((100 * status.size) / status.quota)} % of the quota`),
     limitsOthers &&
       h('div', { class: 'bad', title: 'The lowest quota limits all members.' }, `lowest quota: ${size(status.quota)}`),
   );

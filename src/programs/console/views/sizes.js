@@ -200,13 +200,14 @@ function placed(tile, { x, y, width, height }, hue, history) {
  * @param {any} usage
  * @param {Entry} total
  */
-function overview({ db_size: file, db_size_in_use: used, quota, quota_used: counted, live_only: isLiveOnly }, total) {
+function overview({ db_size: file, db_size_in_use: used, quota, quota_used: counted, leases, live_only: isLiveOnly }, total) {
   return facts([
     ['Keys', total.keys.toLocaleString('en')],
     ['Live', size(total.bytes - total.history)],
     ['Revision history', !isLiveOnly && size(total.history)],
     ['Database file', file && size(Number(file))],
     ['Free space in the file', file && size(file - used)],
+    ['Leases', leases && h('a', { href: link('load') }, Number(leases).toLocaleString('en'))],
     ['Quota', quota && `${percent(counted, quota)} of ${size(Number(quota))}`],
   ]);
 }

@@ -93,7 +93,8 @@ export const row = (page, text) => page.locator('tbody tr', { hasText: text });
 
 export const button = (place, name) => place.getByRole('button', { name, exact: true });
 
-export const run = (command) => execFileSync('bash', ['-c', command], { env, encoding: 'utf8' });
+export const run = (command, variables) =>
+  execFileSync('bash', ['-c', command], { env: { ...env, ...variables }, encoding: 'utf8' });
 
 /** The latest command that has these whole words. Playwright trims a string, so ' del ' would match `--kind=write,delete`. */
 export function shownCommand(page, words) {

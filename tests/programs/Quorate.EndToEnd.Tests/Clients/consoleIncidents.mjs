@@ -28,7 +28,7 @@ export async function largestPrefix(prefix) {
   const page = await open('sizes', { from });
   const tile = page.locator('.treemap').getByRole('link', { name: `${prefix},` });
   await tile.waitFor();
-  assert.match(await rowsOf(page, 'Largest prefixes').nth(1).textContent(), new RegExp(`^${prefix}.*MiB[89]\\d %`));
+  assert.match(await rowsOf(page, 'Largest prefixes').nth(1).textContent(), new RegExp(`^${prefix}.*MB[89]\\d %`));
   await picture(page, 'sizes', 760);
 }
 

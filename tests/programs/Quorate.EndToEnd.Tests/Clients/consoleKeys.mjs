@@ -126,7 +126,7 @@ export async function text() {
   await page.goto(`${base}/console/#/key?key=%2Ftext%2Fbytes`);
   await value(page, '00000000  ff fe 00 41').waitFor();
   await page.goto(`${base}/console/#/key?key=%2Ftext%2Flarge`);
-  await value(page, '9.5 MiB').waitFor();
+  await value(page, '10 MB').waitFor();
   await button(page, 'Show more').click();
   const shown = (await page.locator('.value pre').textContent()).length;
   assert.ok(shown > 60_000 && shown < 200_000, `${shown} characters`);
@@ -298,4 +298,29 @@ export async function many(count) {
   assert.ok(reads < 10, `${reads} reads`);
   await page.getByRole('link', { name: '/many/' }).click();
   await scrolls(page);
+
+  // The tree beside a value reaches a key in the middle of that folder just as cheaply.
+  reads = 0;
+  await page.goto(`${base}/console/#/key?key=/many/0054321`);
+  const tree = page.getByLabel('Tree of keys');
+  await tree.locator('[aria-current]', { hasText: '0054321' }).waitFor();
+  assert.ok(reads < 15, `${reads} reads`);
+  await button(tree, 'More…').click();
+  await tree.getByRole('link', { name: '0054600' }).click();
+  await page.locator('h1', { hasText: '0054600' }).waitFor();
+  await button(tree, 'From the first…').click();
+  await tree.getByRole('link', { name: '0000000' }).waitFor();
+  await tree.getByRole('link', { name: '/next' }).waitFor();
+}
+
+/** The header and a destructive dialog name the cluster, and a copied command goes there whatever the shell has exported. */
+export async function whichCluster() {
+  await put('/which', 'here');
+  const { header } = await call('/v3/cluster/member/list', {});
+  const name = `Cluster m1 at ${base}, ID ${BigInt(header.cluster_id).toString(16)}`;
+  const page = await open('key?key=/which');
+  await page.locator('header', { hasText: name }).waitFor();
+  assert.equal(run(await shownCommand(page, 'get'), { ETCDCTL_ENDPOINTS: base }), '/which\nhere\n');
+  await button(page, 'Delete').click();
+  await page.locator('dialog', { hasText: name }).waitFor();
 }

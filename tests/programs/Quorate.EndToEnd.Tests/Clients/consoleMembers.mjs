@@ -110,7 +110,7 @@ export async function replace(old, name, url, state, flag) {
 /** The "lowest quota" note appears only on the member whose backend quota is lower than that of the others. */
 export async function lowestQuota(name) {
   const page = await open('members');
-  await row(page, name).getByText('lowest quota: 100').waitFor();
+  await row(page, name).getByText('lowest quota: 105 MB').waitFor();
   assert.equal(await page.getByText('lowest quota').count(), 1);
 }
 
@@ -122,8 +122,8 @@ export async function columns() {
   const shows = (name, title, hasText) =>
     row(page, name).locator('th, td').nth(titles.indexOf(title)).filter({ hasText }).waitFor({ state: 'attached' });
   const { version, header } = await call('/v3/maintenance/status', {});
-  await shows('m2', 'Version', version);
-  await shows('m2', 'Database', /^[\d.]+ [KM]iB\d+ % in use$/);
+  await shows('m2', 'Version', new RegExp(`^Quorate \\d.*etcd ${version}$`));
+  await shows('m2', 'Database', /^[\d.]+ [kM]B0 % of the quota$/);
   const alarm = { memberID: header.member_id, alarm: 'NOSPACE' };
   await call('/v3/maintenance/alarm', { action: 'ACTIVATE', ...alarm });
   await shows('m1', 'Alarms', 'NOSPACE');

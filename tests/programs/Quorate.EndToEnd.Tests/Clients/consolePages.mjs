@@ -52,6 +52,34 @@ export async function recent() {
   assert.equal(await later.locator('.events li').count(), 1);
 }
 
+/** All locks appear among more leases than the page reads, and the Load page names the holder of these and a hot key. */
+export async function manyLeases() {
+  for (let ID = 1; ID <= 600; ID++) {
+    await call('/v3/lease/grant', { ID, TTL: 600 });
+    await (ID % 100 ? put('/hot/<b>', '') : call('/v3/lock/lock', { name: base64(`job-${ID}`), lease: ID }));
+  }
+
+  const page = await open('load');
+  await page.getByText(/Most leases: 127[\d.]+ \(600\)/).waitFor();
+  await page.getByRole('table', { name: 'Held now' }).getByText('600', { exact: true }).waitFor();
+  await page.getByRole('table', { name: 'Hot keys' }).getByRole('link', { name: '/hot/<b>' }).waitFor();
+  const refreshes = [];
+  page.on('request', (request) => {
+    refreshes.push(...(request.url().endsWith('/leases') ? [0] : []));
+    refreshes[refreshes.length - 1] += request.url().endsWith('/timetolive');
+  });
+  await page.getByRole('link', { name: 'Leases and locks' }).click();
+  await row(page, 'holds it').nth(5).waitFor();
+  assert.equal(refreshes[0], 20 + 6);
+
+  // A member that cannot list locks is searched a little at a time.
+  await page.route('**/v3/calls/locks', (route) => route.fulfill({ status: 404, body: 'Not Found' }));
+  await page.getByRole('link', { name: 'Next' }).click();
+  await page.getByText('leases are yet to be searched').waitFor();
+  await page.getByText('600 leases, page 2 of 30').waitFor();
+  await row(page, 'job-200').filter({ hasText: 'holds it' }).waitFor();
+}
+
 /** The page shows lock holders, waiters, election leaders and the remaining TTL of their leases. */
 export async function leases() {
   const end = new AbortController();
@@ -113,7 +141,7 @@ export async function sizes() {
   const [large, small] = [await tile('<b>\\u202e/').boundingBox(), await tile('small/').boundingBox()];
   assert.equal(((large.width * large.height) / (small.width * small.height)).toFixed(1), '3.0');
   await tile('<b>\\u202e/').press('Enter');
-  await row(page, '/sizes/<b>\\u202e/a20.0 KiB67 %110.0 KiB10.0 KiB').waitFor();
+  await row(page, '/sizes/<b>\\u202e/a20 kB67 %110 kB10 kB').waitFor();
   await page.getByLabel('Path').getByRole('link', { name: '/sizes/' }).click();
   await tile('small/a').click();
   await page.waitForURL(/#\/key\?/);
@@ -187,7 +215,7 @@ export async function load() {
 
   const memory = page.locator('figure', { hasText: 'Memory' });
   await memory.hover();
-  assert.match(await memory.locator('.legend').textContent(), /^resident [\d.]+ MiB$/);
+  assert.match(await memory.locator('.legend').textContent(), /^resident [\d.]+ MB$/);
   await page.getByRole('table', { name: 'Callers' }).getByText('127.').first().waitFor();
   await page.getByLabel('Last').selectOption('1 hour');
   await page.getByLabel('Sort by').selectOption('Calls');

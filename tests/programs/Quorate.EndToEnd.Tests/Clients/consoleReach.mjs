@@ -140,7 +140,7 @@ export async function pastTheHost(certificate, password, second) {
   const clientCertificates = [base, second].map((origin) => ({ origin, ...files }));
   const page = await open('members', { from: `${second}/console/`, clientCertificates, ignoreHTTPSErrors: true });
   await logIn(page, 'root', password);
-  await row(page, 'm1').getByText('% in use').waitFor();
+  await row(page, 'm1').getByText(/^[\d.]+ [kM]B$/).waitFor();
   await moveLeaderTwice(page);
   await page.getByRole('link', { name: 'Maintenance' }).click();
   const [response] = await Promise.all([page.waitForResponse('**/v3/maintenance/defragment'), defragment(page, 'm1')]);

@@ -1,0 +1,20 @@
+import { call, session } from './api.js';
+import { showText, toHexId } from './bytes.js';
+import { h } from './dom.js';
+
+/** A cluster has no name. Tunnels make addresses look alike, so its members and its ID stand for one. */
+
+const NAMES = 3;
+let [names, id] = ['', ''];
+
+/** Asks which cluster the host belongs to. Before a login, that would only be refused and audited. */
+export async function identify() {
+  const mayAsk = session.isRoot || session.user || !session.canLogIn;
+  const { header, members = [] } = mayAsk ? await call('/v3/cluster/member/list').catch(() => ({})) : {};
+  const all = members.flatMap((/** @type {{ name?: string }} */ { name }) => name || []).sort();
+  names = showText(all.slice(0, NAMES).join(', ')) + (all.length > NAMES ? ', …' : '');
+  id = header?.cluster_id ? toHexId(header.cluster_id) : '';
+}
+
+export const clusterView = () =>
+  h('div', { class: 'cluster' }, 'Cluster ', names && [h('bdi', {}, names), ' '], `at ${session.endpoints}`, id && `, ID ${id}`);
