@@ -1,6 +1,6 @@
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
-using Quorate.Protocol.SpaceUse;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc;

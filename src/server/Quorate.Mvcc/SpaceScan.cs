@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Protocol.SpaceUse;

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using Quorate.Client;
+using Quorate.Admin.Observing;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.WebConsole;

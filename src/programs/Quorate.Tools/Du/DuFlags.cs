@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.Tools.Du;

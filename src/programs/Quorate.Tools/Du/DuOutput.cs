@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.Tools.Du;

@@ -1,3 +1,4 @@
+using Quorate.Admin.Observing;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Protocol.SpaceUse;

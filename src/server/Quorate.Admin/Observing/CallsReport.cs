@@ -1,5 +1,4 @@
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;

@@ -1,8 +1,8 @@
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol;
-using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.Admin.Undo;
 

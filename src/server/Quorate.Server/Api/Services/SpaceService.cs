@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Mvcc;

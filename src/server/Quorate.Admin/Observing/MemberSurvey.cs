@@ -1,8 +1,9 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
+using Quorate.Client.Members;
 using Quorate.Protocol;
 
-namespace Quorate.Client.Members;
+namespace Quorate.Admin.Observing;
 
 /// <summary>
 /// Makes the same call at each member, without a quorum. It tries the members' client URLs and the client's endpoints, and goes

@@ -1,7 +1,8 @@
 using System.Text;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol.SpaceUse;
 
-namespace Quorate.Protocol.Tests;
+namespace Quorate.Mvcc.Tests;
 
 public sealed class SpaceTallyTests
 {

@@ -1,6 +1,7 @@
 using Google.Protobuf;
+using Quorate.Protocol.SpaceUse;
 
-namespace Quorate.Protocol.SpaceUse;
+namespace Quorate.Diagnostics.SpaceUse;
 
 /// <summary>The figures of a <see cref="SpaceRow"/>, for adding up.</summary>
 internal readonly record struct Footprint(long Keys, long LiveBytes, long HistoryRevisions, long HistoryBytes)

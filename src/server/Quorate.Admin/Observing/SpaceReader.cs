@@ -1,10 +1,12 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Client;
+using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Protocol.SpaceUse;
 
-namespace Quorate.Client;
+namespace Quorate.Admin.Observing;
 
 /// <summary>Asks a running cluster what fills its database. No call needs a quorum.</summary>
 internal static class SpaceReader

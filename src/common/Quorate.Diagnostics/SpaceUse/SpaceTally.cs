@@ -1,6 +1,7 @@
 using Grpc.Core;
+using Quorate.Protocol.SpaceUse;
 
-namespace Quorate.Protocol.SpaceUse;
+namespace Quorate.Diagnostics.SpaceUse;
 
 /// <summary>
 /// Finds the largest prefixes and keys. The keys arrive in order, so the sum of a prefix is final as soon as a key lacks it. That

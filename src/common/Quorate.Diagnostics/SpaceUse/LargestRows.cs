@@ -1,4 +1,6 @@
-namespace Quorate.Protocol.SpaceUse;
+using Quorate.Protocol.SpaceUse;
+
+namespace Quorate.Diagnostics.SpaceUse;
 
 /// <summary>Keeps the largest of the rows that it is offered. Among equal ones, the first wins.</summary>
 internal sealed class LargestRows(int limit)
