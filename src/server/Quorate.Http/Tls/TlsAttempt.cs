@@ -48,8 +48,8 @@ internal sealed class TlsAttempt
     /// <summary>The encoded certificate that has been verified and accepted; null if there is none.</summary>
     public byte[]? Accepted { get; set; }
 
-    /// <summary>The caller and its encoded certificates, if the port has a <see cref="CallerRegistry"/>.</summary>
-    public (CallerRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
+    /// <summary>The caller and its encoded certificates, if the port has a <see cref="TlsConnections"/>.</summary>
+    public (TlsConnections.Caller Caller, byte[][] Chain)? Registration { get; set; }
 
     public bool IsAdmitted { get; set; }
 

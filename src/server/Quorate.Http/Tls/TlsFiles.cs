@@ -61,7 +61,7 @@ public sealed class TlsFiles
     internal RenewingCertificate? Issued { get; init; }
 
     /// <summary>Set together with <see cref="Issued"/>.</summary>
-    internal CallerRegistry? Callers { get; init; }
+    internal TlsConnections? Callers { get; init; }
 
     /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>
     internal bool IsGenerated { get; init; }

@@ -147,7 +147,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
         if (attempt.Refusal is null && tls.Callers is not null)
         {
             attempt.Registration =
-                (CallerRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
+                (TlsConnections.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
         }
         else
         {
@@ -188,7 +188,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     /// Drains a connection once its CA is retired, so that a caller with new credentials reconnects without a failed call. The
     /// streams are then cut, except between members with the secret, which would lose the proposals in flight.
     /// </summary>
-    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, CallerRegistry.Caller caller,
+    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, TlsConnections.Caller caller,
         byte[][] chain)
     {
         var retired = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

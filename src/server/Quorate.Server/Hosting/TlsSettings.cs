@@ -114,7 +114,7 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         {
             Issued = new RenewingCertificate(_secret!, select,
                 () => new Identity(Owner, User: null) { Hosts = SecretUrls.FindHosts(options) }, lifetime, TimeProvider.System),
-            Callers = new CallerRegistry(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
+            Callers = new TlsConnections(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
             CertFile = path,
             KeyFile = path,
             TrustedCaFile = path,

@@ -13,9 +13,9 @@ public sealed class CallerMemoryTests
 
     private readonly FakeTimeProvider _time = new(s_now);
     private readonly CertificateAuthority _issuer = CreateIssuer();
-    private readonly CallerRegistry _callers;
+    private readonly TlsConnections _callers;
 
-    public CallerMemoryTests() => _callers = new CallerRegistry(TimeSpan.FromMinutes(10), _time);
+    public CallerMemoryTests() => _callers = new TlsConnections(TimeSpan.FromMinutes(10), _time);
 
     [Fact]
     public void A_nightly_job_with_an_expiring_certificate_is_remembered_until_its_next_run_but_delays_no_retirement()
@@ -73,5 +73,5 @@ public sealed class CallerMemoryTests
         issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));
 
     private IDisposable Connect(int daysLeft) =>
-        _callers.Add(CallerRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
+        _callers.Add(TlsConnections.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
 }

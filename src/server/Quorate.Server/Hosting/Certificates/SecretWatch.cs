@@ -9,8 +9,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>Follows a member's cluster secret through a rotation, and reports who still has to act.</summary>
-internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, CallerRegistry peers,
-    CallerRegistry clients, EtcdLog log)
+internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, TlsConnections peers,
+    TlsConnections clients, EtcdLog log)
 {
     /// <summary>The report of a member has to fit into an HTTP header.</summary>
     private const int MaxCallers = 4;
@@ -28,14 +28,14 @@ internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFil
                 ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious));
         }
 
-        foreach (CallerRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
+        foreach (TlsConnections.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
             .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => each.IsListed))
         {
             log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
         }
 
         string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
-        IEnumerable<CallerRegistry.Caller> previous = peers.List().Concat(clients.List())
+        IEnumerable<TlsConnections.Caller> previous = peers.List().Concat(clients.List())
             .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
         member.Findings.Secret = new SecretReport
         {

@@ -10,7 +10,7 @@ namespace Quorate.Http.Tls;
 /// handshake, and connections last for months. So this is the way to know who depends on a CA, and to enforce its retirement.
 /// </summary>
 /// <param name="memory">How long a caller is remembered after its last connection from an address has closed.</param>
-internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
+internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
 {
     private const int MaxRemembered = 1024;
 
@@ -160,7 +160,7 @@ internal sealed class CallerRegistry(TimeSpan memory, TimeProvider time)
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }
 
-    private sealed class Entry(CallerRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close) : IDisposable
+    private sealed class Entry(TlsConnections registry, Caller caller, IReadOnlyList<byte[]> chain, Action close) : IDisposable
     {
         private TrustAnchors? _trusting;
 
