@@ -1,5 +1,4 @@
 using System.Net;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
@@ -17,8 +16,6 @@ internal sealed record Identity(string Owner, string? User)
     public const string AnyMember = "member.quorate.invalid";
 
     private const string HolderOrganization = "Quorate secret holder";
-    private const string CommonNameId = "2.5.4.3";
-    private const string UnitId = "2.5.4.11";
 
     /// <summary>The names and addresses at which the owner serves. A certificate without any is valid only for clients.</summary>
     public IReadOnlyList<string> Hosts { get; init; } = [];
@@ -35,7 +32,8 @@ internal sealed record Identity(string Owner, string? User)
 
     /// <summary>Also names the owner of a certificate from another CA.</summary>
     public static string OwnerOf(X509Certificate2 certificate) =>
-        Find(certificate, CommonNameId) ?? Find(certificate, UnitId) ?? certificate.Subject;
+        SubjectAttribute.OrNull(certificate, SubjectAttribute.CommonName)
+        ?? SubjectAttribute.OrNull(certificate, SubjectAttribute.Unit) ?? certificate.Subject;
 
     public X500DistinguishedName ToSubject()
     {
@@ -77,20 +75,5 @@ internal sealed record Identity(string Owner, string? User)
         }
 
         yield return names.Build();
-    }
-
-    private static string? Find(X509Certificate2 certificate, string id)
-    {
-        try
-        {
-            return certificate.SubjectName.EnumerateRelativeDistinguishedNames()
-                .FirstOrDefault(each => !each.HasMultipleElements && each.GetSingleElementType().Value == id)
-                ?.GetSingleElementValue();
-        }
-        catch (CryptographicException)
-        {
-            // Other CAs put characters such as "*" into printable strings.
-            return null;
-        }
     }
 }

@@ -162,11 +162,11 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             return null;
         }
 
-        if (options.RequiresKnownUser && !member.Auth.View.Users.ContainsKey(name))
+        if (!AcceptsCertified(name))
         {
             // The user may just have been added at another member.
             await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
-            if (!member.Auth.View.Users.ContainsKey(name))
+            if (!AcceptsCertified(name))
             {
                 throw EtcdErrors.PermissionDenied;
             }
@@ -174,6 +174,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
         return new AuthInfo(name, member.Auth.Revision);
     }
+
+    /// <summary>Whether a certificate with this common name counts as a login.</summary>
+    internal bool AcceptsCertified(string name) => !options.RequiresKnownUser || member.Auth.View.Users.ContainsKey(name);
 
     /// <summary>Returns the account that a call is charged to.</summary>
     internal Account AccountOf(ServerCallContext call) =>

@@ -83,7 +83,7 @@ internal sealed class BrowserApi
     /// <summary>Whether a certificate names the user, as it may for "etcdutl undo --time" and "etcdctl console".</summary>
     private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
         && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
-        && (!_services.Options.RequiresKnownUser || _services.Member.Auth.View.Users.ContainsKey(user));
+        && _services.AcceptsCertified(user);
 
     /// <summary>Returns null for a request without a valid token, and while authentication is off.</summary>
     private async Task<AuthInfo?> CallerAsync(HttpContext context)
