@@ -15,27 +15,27 @@ internal static class ConsoleRoutes
 
     private const int MaxRequestBytes = 64 * 1024;
     private const int MaxWaitingLines = 64;
+    private const int MaxReports = 2;
 
     /// <summary>Empty lines keep proxies from closing the connection, and only a write shows that a page has gone.</summary>
     private static readonly TimeSpan s_heartbeat = TimeSpan.FromMilliseconds(250);
 
+    private static readonly RouteQueue s_undo = new(1);
+
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
-        ["sizes"] = new(SizesRoute.MeasureAsync, IsReport: true),
+        ["sizes"] = new(SizesRoute.MeasureAsync, new RouteQueue(MaxReports)),
         ["relay"] = new(RelayRoute.CallAsync),
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
-        ["top"] = new(CallRoutes.TopAsync, IsReport: true),
-        ["calls"] = new(CallRoutes.ListAsync, IsReport: true),
-        ["undo/plan"] = new(UndoRoutes.PlanAsync, IsBulk: true),
-        ["undo/write"] = new(UndoRoutes.WriteAsync, Writes: true, IsBulk: true),
+        ["top"] = new(CallRoutes.TopAsync, new RouteQueue(MaxReports)),
+        ["calls"] = new(CallRoutes.ListAsync, new RouteQueue(MaxReports)),
+        ["undo/plan"] = new(UndoRoutes.PlanAsync, s_undo),
+        ["undo/write"] = new(UndoRoutes.WriteAsync, s_undo, Writes: true),
     };
-
-    /// <summary>Whether the route at a path holds responses of members that can have megabytes.</summary>
-    public static bool IsReport(string path) => s_routes.GetValueOrDefault(path[Prefix.Length..]) is { IsReport: true };
 
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>
     public static async Task RespondAsync(ConsoleCaller caller, string path, Stream input, Stream output,
@@ -49,8 +49,14 @@ internal static class ConsoleRoutes
                 throw ConsoleErrors.ReadOnly();
             }
 
-            await (route.IsBulk
-                ? BulkQueue.RunAsync(caller, limit => ServeAsync(route, caller, input, output, limit), cancellation)
+            if (route.Queue == s_undo && caller.Group == CallerGroup.Strangers)
+            {
+                // This call refuses a stranger before its large request is read.
+                await caller.Client.ListMembersAsync(cancellation);
+            }
+
+            await (route.Queue is { } queue
+                ? queue.RunAsync(caller.Group, limit => ServeAsync(route, caller, input, output, limit), cancellation)
                 : ServeAsync(route, caller, input, output, cancellation));
         }
         catch (Exception error) when (ConsoleErrors.IsForPage(error))
@@ -80,7 +86,7 @@ internal static class ConsoleRoutes
     private static async Task ServeAsync(Route route, ConsoleCaller caller, Stream input, Stream output,
         CancellationToken cancellation)
     {
-        long base64Bytes = route is { IsBulk: true, Writes: true } ? 4L * caller.MaxMessageBytes / 3 : 0;
+        long base64Bytes = route is { Queue: not null, Writes: true } ? 4L * caller.MaxMessageBytes / 3 : 0;
         int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
         using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
@@ -136,9 +142,8 @@ internal static class ConsoleRoutes
         return line.WrittenMemory;
     }
 
-    /// <param name="IsBulk">Whether it holds values, and so runs in the <see cref="BulkQueue"/>.</param>
-    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, bool Writes = false, bool IsBulk = false,
-        bool IsReport = false);
+    /// <param name="Queue">For a route that holds values, or large responses of members.</param>
+    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, RouteQueue? Queue = null, bool Writes = false);
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

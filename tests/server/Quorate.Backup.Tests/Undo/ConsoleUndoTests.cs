@@ -60,6 +60,8 @@ public sealed class ConsoleUndoTests
     }
 
     private static Task RespondAsync(UndoCluster cluster, string route, Stream input, Stream output, bool isRoot) =>
-        ConsoleRoutes.RespondAsync(new ConsoleCaller(cluster.Client, IsReadOnly: false, () => Task.FromResult(isRoot)),
-            ConsoleRoutes.Prefix + route, input, output, CancellationToken.None);
+        ConsoleRoutes.RespondAsync(new ConsoleCaller(cluster.Client, IsReadOnly: false, () => Task.FromResult(isRoot))
+        {
+            Group = isRoot ? CallerGroup.Root : CallerGroup.Users,
+        }, ConsoleRoutes.Prefix + route, input, output, CancellationToken.None);
 }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
@@ -14,15 +13,9 @@ namespace Quorate.Server.Api.Endpoints;
 /// <summary>Serves the <see cref="ConsoleRoutes"/> on a member, with the rights of the caller's token.</summary>
 internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dispatcher)
 {
-    /// <summary>Limits each of three groups, so that neither strangers nor ordinary users can lock root out.</summary>
+    /// <summary>Limits each <see cref="CallerGroup"/>.</summary>
     private const int MaxInFlight = 32;
 
-    /// <summary>Limits each group at each route that holds large responses of members. Further requests wait.</summary>
-    private const int MaxReports = 2;
-
-    private static readonly TimeSpan s_maxWait = TimeSpan.FromSeconds(30);
-
-    private readonly ConcurrentDictionary<(int Group, string Path), SemaphoreSlim> _reports = new();
     private readonly CallerClients _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);
     private readonly int[] _inFlight = new int[3];
 
@@ -41,28 +34,24 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
             return;
         }
 
-        bool isRoot = IsRoot(user);
-        int group = (user is null ? 0 : 1) + (isRoot ? 1 : 0);
-        SemaphoreSlim? queue = ConsoleRoutes.IsReport(path) ? _reports.GetOrAdd((group, path), _ => new(MaxReports)) : null;
-        bool isAdmitted = false;
+        CallerGroup group = user switch
+        {
+            _ when IsRoot(user) => CallerGroup.Root,
+            null => CallerGroup.Strangers,
+            _ => CallerGroup.Users,
+        };
         try
         {
-            isAdmitted = Interlocked.Increment(ref _inFlight[group]) <= MaxInFlight
-                && (queue is null || await queue.WaitAsync(s_maxWait, http.RequestAborted));
-            await (isAdmitted ? RespondAsync(http, path, isRoot)
+            await (Interlocked.Increment(ref _inFlight[(int)group]) <= MaxInFlight ? RespondAsync(http, path, group)
                 : HttpEndpoints.TextAsync(http, StatusCodes.Status429TooManyRequests, "too many requests of consoles\n"));
         }
         finally
         {
-            Interlocked.Decrement(ref _inFlight[group]);
-            if (isAdmitted)
-            {
-                queue?.Release();
-            }
+            Interlocked.Decrement(ref _inFlight[(int)group]);
         }
     }
 
-    private async Task RespondAsync(HttpContext http, string path, bool isRoot)
+    private async Task RespondAsync(HttpContext http, string path, CallerGroup group)
     {
         Charges charges = services.AccountFinder.ChargesOf(http);
         (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
@@ -76,8 +65,10 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
         // nginx would hold the progress back.
         http.Response.Headers["X-Accel-Buffering"] = "no";
+        bool isRoot = group == CallerGroup.Root;
         var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot))
         {
+            Group = group,
             MaxMessageBytes = services.MaxReceiveBytes,
         };
         await ConsoleRoutes.RespondAsync(caller, path, http.Request.Body, http.Response.Body, http.RequestAborted);

@@ -2,27 +2,18 @@ using Grpc.Core;
 
 namespace Quorate.WebConsole;
 
-/// <summary>
-/// Runs the requests that hold values one at a time in this process, because they are outside a member's memory budget. Root has
-/// a queue of its own, so that other users cannot keep it waiting.
-/// </summary>
-internal static class BulkQueue
+/// <summary>Limits requests that hold megabytes in this process, because they are outside a member's memory budget.</summary>
+/// <param name="width">How many requests of each <see cref="CallerGroup"/> run at a time.</param>
+internal sealed class RouteQueue(int width)
 {
     private static readonly TimeSpan s_maxWait = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_maxRun = TimeSpan.FromMinutes(5);
-    private static readonly SemaphoreSlim s_ofRoot = new(1);
-    private static readonly SemaphoreSlim s_ofOthers = new(1);
 
-    public static async Task RunAsync(ConsoleCaller caller, Func<CancellationToken, Task> work, CancellationToken cancellation)
+    private readonly SemaphoreSlim[] _groups = [.. Enum.GetValues<CallerGroup>().Select(_ => new SemaphoreSlim(width))];
+
+    public async Task RunAsync(CallerGroup group, Func<CancellationToken, Task> work, CancellationToken cancellation)
     {
-        bool isRoot = await caller.IsRootAsync();
-        if (!isRoot)
-        {
-            // This call needs a login, and no permission.
-            await caller.Client.ListMembersAsync(cancellation);
-        }
-
-        SemaphoreSlim queue = isRoot ? s_ofRoot : s_ofOthers;
+        SemaphoreSlim queue = _groups[(int)group];
         if (!await queue.WaitAsync(s_maxWait, cancellation))
         {
             throw new EtcdException(StatusCode.ResourceExhausted, "the console is busy with other requests; retry later");
