@@ -33,6 +33,7 @@ internal static class ConsoleRoutes
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
         ["top"] = new(CallRoutes.TopAsync, new RouteQueue(MaxReports)),
         ["calls"] = new(CallRoutes.ListAsync, new RouteQueue(MaxReports)),
+        ["export"] = new(ExportRoute.ExportAsync, new RouteQueue(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_undo),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_undo, Writes: true),
     };

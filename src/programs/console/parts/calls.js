@@ -14,6 +14,7 @@ import { clock } from './times.js';
  * @property {number} limit
  */
 
+const SLASH = 0x2f;
 const NUMBERS = ['Revision', 'Took', 'Queue', 'Commit', 'Apply'];
 
 /** @param {string[]} notes What a result does not cover. */
@@ -31,7 +32,8 @@ export const isUnsupported = (error) => error instanceof ApiError && error.code 
  */
 export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { signal, isMinor }) {
   const end = isPrefix && key.length ? toBase64(endOfPrefix(key)) : '';
-  const flags = [end && '--prefix', user ? `--caller=${user}` : '', `--kind=${kind}`, `--limit=${limit}`];
+  const exact = key.at(-1) === SLASH ? '--prefix=false' : '';
+  const flags = [end ? '--prefix' : exact, user ? `--caller=${user}` : '', `--kind=${kind}`, `--limit=${limit}`];
   tell(
     ['calls', key, ...flags].filter((word) => word.length),
     { isMinor },

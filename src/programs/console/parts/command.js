@@ -78,18 +78,22 @@ export function tell(
 
   // A shell would cut the key at the zero, and the command would affect other keys.
   const warning = data.some((bytes) => bytes.includes(0)) ? '# No argument can contain a zero byte: ' : '';
-  const user = session.user ? [`--user=${session.user}`] : [];
-  const flags = [`--endpoints=${endpoint}`, ...session.flags, ...user];
-
-  // etcdctl refuses a flag whose variable is set as well.
-  const unset = flags.flatMap((flag) => ['-u', `ETCDCTL_${flag.slice(2).split('=')[0].toUpperCase().replaceAll('-', '_')}`]);
-  const text = warning + before + ['env', ...unset, program, ...flags, ...words].map(quote).join(' ') + after;
+  const text = warning + before + [invocation(program, endpoint), ...words.map(quote)].join(' ') + after;
   const place = isMinor ? 1 : 0;
   if (recent[place] !== text) {
     recent.splice(place, 0, text);
     recent.length = Math.min(recent.length, MOST);
     draw();
   }
+}
+
+/** The beginning of a command for this cluster, whatever the shell has exported. */
+export function invocation(program = 'etcdctl', endpoint = session.endpoints) {
+  const flags = [`--endpoints=${endpoint}`, ...session.flags, ...(session.user ? [`--user=${session.user}`] : [])];
+
+  // etcdctl refuses a flag whose variable is set as well.
+  const unset = flags.flatMap((flag) => ['-u', `ETCDCTL_${flag.slice(2).split('=')[0].toUpperCase().replaceAll('-', '_')}`]);
+  return ['env', ...unset, program, ...flags].map(quote).join(' ');
 }
 
 function draw() {

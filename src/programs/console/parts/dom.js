@@ -84,6 +84,13 @@ function nodes(children) {
   );
 }
 
+/** @type {(content: Blob, name: string, signal: AbortSignal) => void} Downloads a file, which the signal frees. */
+export function save(content, name, signal) {
+  const url = URL.createObjectURL(content);
+  h('a', { href: url, download: name }).click();
+  signal.addEventListener('abort', () => URL.revokeObjectURL(url));
+}
+
 /**
  * Calls back each time that an element comes into view, until the signal ends it.
  *

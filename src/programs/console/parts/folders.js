@@ -94,3 +94,13 @@ export function endOfName(key, separator, from) {
  */
 export const startsWith = (bytes, start, at = 0) =>
   bytes.length >= at + start.length && start.every((byte, index) => bytes[at + index] === byte);
+
+/** @type {(key: Uint8Array, separator: Uint8Array) => Uint8Array} The innermost folder of a key. */
+export function folderOf(key, separator) {
+  let length = 0;
+  for (let next = 0; next >= 0; next = endOfName(key, separator, length)) {
+    length = next;
+  }
+
+  return key.slice(0, length);
+}

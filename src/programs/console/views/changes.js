@@ -59,7 +59,7 @@ export async function view(page, parameters, signal) {
     return;
   }
 
-  tell(['changes', prefix, `--since-revision=${first}`, `--until-revision=${last}`], { program: 'etcdutl' });
+  tell(['changes', prefix, `--since-revision=${first}`, `--until-revision=${last}`]);
   const earlier = link('changes', { prefix: given.prefix, until: first - 1 });
   fill(
     state,

@@ -1,9 +1,11 @@
 import { call, range, stream, writeIfUnchanged } from '../parts/api.js';
-import { fromParameter, show, toBase64, toHexId, toParameter } from '../parts/bytes.js';
+import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
 import { drawEditor, reopen } from '../parts/editor.js';
+import { exportButton } from '../parts/export.js';
+import { folderOf } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
 import { drawPast } from '../parts/past.js';
@@ -33,6 +35,7 @@ export async function view(frame, parameters, signal) {
       { class: 'head' },
       h('h1', { class: 'trail' }, ...trail(key, separator, { separator: parameters.get('separator') })),
       h('a', { class: 'button', href: link('watch', { prefix: toParameter(key), exact: true }) }, 'Watch'),
+      exportButton('Export its folder', folderOf(key, toBytes(separator)), signal),
     ),
   );
   told('get', key, ...(wanted ? [`--rev=${wanted}`] : []));

@@ -2,6 +2,7 @@ import { call, range } from '../parts/api.js';
 import { endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
+import { exportButton } from '../parts/export.js';
 import { faultView } from '../parts/fault.js';
 import { flat, PAGE, tree } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
@@ -34,6 +35,7 @@ export async function view(page, parameters, signal) {
       total,
       h('a', { class: 'button', href: link('watch', { prefix: state.prefix }) }, 'Watch'),
       h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
+      exportButton('Export', prefix, signal),
       !isReadOnly && h('button', { onclick: () => removeAll(prefix) }, 'Delete all'),
       !isReadOnly && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
     ),

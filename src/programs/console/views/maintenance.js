@@ -3,7 +3,7 @@ import { size, toHexId } from '../parts/bytes.js';
 import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
 import { tell, told } from '../parts/command.js';
 import { callMember } from '../parts/direct.js';
-import { fill, h, repeat } from '../parts/dom.js';
+import { fill, h, repeat, save } from '../parts/dom.js';
 import { mayAdminister } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
@@ -143,9 +143,7 @@ function downloadControls(signal) {
     try {
       const blob = await receiveSnapshot((received, total) => fill(progress, `${size(received)} of ${size(total)}`), signal);
       const name = `snapshot-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.db`;
-      const url = URL.createObjectURL(blob);
-      h('a', { href: url, download: name }).click();
-      signal.addEventListener('abort', () => URL.revokeObjectURL(url));
+      save(blob, name, signal);
       told('snapshot', 'save', name);
     } finally {
       button.disabled = false;

@@ -1,7 +1,7 @@
 import { refreshSession } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
 import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
-import { copyable, told } from '../parts/command.js';
+import { copyable, invocation, told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { outageView } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
@@ -249,6 +249,9 @@ function verdictView({ summary, failureTolerance, concerns }) {
   const isGood = failureTolerance > 0 && !concerns.some(({ isFault }) => isFault);
   return [
     h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}`),
-    ...concerns.flatMap(({ text, command }) => [h('p', {}, text + (command ? ':' : '.')), command && copyable(command)]),
+    ...concerns.flatMap(({ text, command }) => [
+      h('p', {}, text + (command ? ':' : '.')),
+      command && copyable(command.replace(/^etcdctl/, () => invocation())),
+    ]),
   ];
 }

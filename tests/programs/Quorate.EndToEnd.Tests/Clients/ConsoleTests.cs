@@ -99,7 +99,7 @@ public sealed class ConsoleTests
             });
         }
 
-        await RunAsync(cluster, $"many {count}", "whichCluster", "manyLeases");
+        await RunAsync(cluster, $"many {count}", "whichCluster", "exported", "manyLeases");
     }
 
     [Fact]

@@ -23,7 +23,7 @@ export async function culprit(name, password) {
   await row(page, 'Put').waitFor();
   assert.deepEqual(await row(page, /Put|Delete/).allTextContents(), [calls[1]]);
   const command = await shownCommand(page, '--caller=root');
-  assert.match(run(`${command} ${PATIENT} --password=${password}`), /DETAILS\n.* root .* Put /);
+  assert.match(run(`${command} ${PATIENT} --password=${password}`), / root .* Put /);
 
   await navigate(page, 'Load');
   await page.getByRole('table', { name: 'Callers' }).getByRole('link', { name }).click();

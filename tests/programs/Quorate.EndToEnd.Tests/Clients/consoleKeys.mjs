@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { base, base64, button, call, env, open, picture, put, run, shownCommand } from './consoleBrowser.mjs';
+
+const PATIENT = '--dial-timeout=30s --command-timeout=30s';
 
 const value = (page, text) => page.locator('.value', { hasText: text });
 
@@ -313,6 +316,20 @@ export async function many(count) {
   await tree.getByRole('link', { name: '/next' }).waitFor();
 }
 
+/** The downloaded file equals that of etcdctl export, also if it arrives in several pieces. */
+export async function exported() {
+  for (const [name, text] of Object.entries({ binary: Uint8Array.of(0, 255), large: '😀\n'.repeat(20_000), text: '<ü>' })) {
+    await put(`/out/${name}`, text);
+  }
+
+  for (const place of ['key?key=/out/text', 'keys?prefix=/out/']) {
+    const page = await open(place);
+    const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Export' }).click()]);
+    await page.getByText('Exported 3 keys').waitFor();
+    assert.equal(readFileSync(await download.path(), 'utf8'), run(`${await shownCommand(page, 'export')} ${PATIENT} --out=-`));
+  }
+}
+
 /** The header and a destructive dialog name the cluster, and a copied command goes there whatever the shell has exported. */
 export async function whichCluster() {
   await put('/which', 'here');
@@ -320,7 +337,7 @@ export async function whichCluster() {
   const name = `Cluster m1 at ${base}, ID ${BigInt(header.cluster_id).toString(16)}`;
   const page = await open('key?key=/which');
   await page.locator('header', { hasText: name }).waitFor();
-  assert.equal(run(await shownCommand(page, 'get'), { ETCDCTL_ENDPOINTS: base }), '/which\nhere\n');
+  assert.equal(run(`${await shownCommand(page, 'get')} ${PATIENT}`, { ETCDCTL_ENDPOINTS: base }), '/which\nhere\n');
   await button(page, 'Delete').click();
   await page.locator('dialog', { hasText: name }).waitFor();
 }

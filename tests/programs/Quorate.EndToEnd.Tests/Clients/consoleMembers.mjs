@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { kill } from 'node:process';
-import { button, call, env, open, picture, row } from './consoleBrowser.mjs';
+import { base, button, call, env, open, picture, row } from './consoleBrowser.mjs';
 
 /** Starts a command in an empty directory, and kills it when this script exits. */
 export function start(command) {
@@ -82,7 +82,7 @@ export async function replace(old, name, url, state, flag) {
   const others = (await names()).filter((each) => each !== old);
   const page = await open('members');
   if (state === 'down') {
-    await page.locator('.verdict pre', { hasText: `etcdctl member replace ${old}` }).waitFor();
+    await page.locator('.verdict pre', { hasText: `etcdctl --endpoints=${base} member replace ${old}` }).waitFor();
     await page.getByRole('heading', { name: 'The cluster cannot lose a member' }).waitFor();
   } else {
     const handOver = button(row(page, old), 'Make leader');
