@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Server.Hosting;
-using Quorate.Server.Peers;
 using Quorate.Server.Tests.Security;
 using Member = Quorate.Server.Replication.Member;
 

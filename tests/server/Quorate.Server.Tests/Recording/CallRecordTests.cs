@@ -145,7 +145,7 @@ public sealed class CallRecordTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_failed_compare_and_swap_counts_as_a_write_and_a_conflict_of_its_key()
+    public void A_failed_compare_and_swap_counts_as_a_write_and_a_conflict()
     {
         var read = new RequestOp { RequestRange = new RangeRequest { Key = Bytes("k") } };
         var put = new RequestOp { RequestPut = new PutRequest { Key = Bytes("k") } };
@@ -154,9 +154,9 @@ public sealed class CallRecordTests : IAsyncLifetime
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put } });
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put }, Failure = { read } });
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { read } });
-        WaitUntil(() => Client.CallLoad(new()).Keys is [{ Load.Calls: 4 }]);
+        WaitUntil(() => Client.CallLoad(new()).Prefixes is [{ Load.Calls: 4 }]);
         CallLoadResponse report = Client.CallLoad(new());
-        Assert.All([report.Total, report.Keys[0].Load],
+        Assert.All([report.Total, report.Prefixes[0].Load],
             load => Assert.Equal((3, 2, 0), (load.Writes, load.Conflicts, load.Errors)));
     }
 
