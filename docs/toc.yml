@@ -19,6 +19,7 @@
     - href: ../deploy/README.md
     - href: ../deploy/kubernetes.md
     - href: operations/members.md
+    - href: operations/spares.md
     - href: operations/configuring.md
     - href: operations/securing.md
     - href: operations/authentication.md

@@ -197,3 +197,11 @@ tests:
           - {labels: '{alertname="EtcdCertificateExpiring", severity="warning"}', value: 1}
           - {labels: '{alertname="EtcdCertificateUnusable", severity="critical"}', value: 2}
           - {labels: '{alertname="EtcdMembersNeedAttention", severity="warning"}', value: 4}
+
+  - name: the last spare is gone
+    interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_spares{job="etcd", instance="a"}', values: 0x5 1 0x30 1x30 0x30}
+    promql_expr_test:
+      - {expr: &spares 'count(ALERTS{alertname="EtcdLastSpareGone", alertstate="firing"})', eval_time: 35m, exp_samples: []}
+      - {expr: *spares, eval_time: 95m, exp_samples: [{labels: '{}', value: 1}]}

@@ -32,13 +32,25 @@ groups:
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|other"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|replacement_pending|zone_critical|other"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/needs-attention.md
           summary: 'etcd cluster {{ $labels.job }} needs attention: {{ $labels.kind }}'
           description: '"etcdctl member status" names the member and the command.'
+
+      # A host that joins at once is a spare only for a moment, and does not count.
+      - alert: EtcdLastSpareGone
+        expr: >-
+          max by (job) (quorate_cluster_spares{job="etcd"}) == 0
+          and max by (job) (max_over_time(min_over_time(quorate_cluster_spares{job="etcd"}[15m])[1d:5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/operations/runbooks/needs-attention.md
+          summary: 'etcd cluster {{ $labels.job }} has no spare left'
+          description: 'No dead voter is replaced until another host starts. "etcdctl member status" shows the latest changes.'
 
       # Certificates that a member renews by itself have no warning period.
       - alert: EtcdCertificateExpiring

@@ -69,6 +69,9 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, params strin
         new("/quoratepb.Limits/LimitDelete", RpcEffect.Admin, "/v3/limit/delete"),
         new("/quoratepb.Limits/LimitList", RpcEffect.Read, "/v3/limit/list"),
         new("/quoratepb.Contacts/ContactList", RpcEffect.Read),
+
+        // Spares call it every few seconds. The changes that follow from it have records of their own.
+        new("/quoratepb.Contacts/SpareOffer", RpcEffect.Read),
         new("/grpc.health.v1.Health/Check", RpcEffect.Read),
         new("/grpc.health.v1.Health/List", RpcEffect.Read),
         new("/grpc.health.v1.Health/Watch", RpcEffect.Read) { IsLasting = true },

@@ -12,15 +12,30 @@ public sealed partial class RaftNode
     /// <summary>The term in which a leader's end was last reported.</summary>
     private ulong _stoppedInTerm;
 
+    /// <summary>The last pre-vote request that was ignored because this member trusted its leader.</summary>
+    private Message? _ignoredPreVote;
+
+    /// <summary>How much the host wants a voter to succeed this member in a handover. Greater values go first.</summary>
+    internal Func<ulong, (long, long)>? Rank { get; set; }
+
     /// <summary>Reports that the process of a member seems to have ended.</summary>
-    internal void ReportStopped(ulong member)
+    /// <param name="campaigns">False for a member that should only vote until its own election timeout is over.</param>
+    internal void ReportStopped(ulong member, bool campaigns = true)
     {
         bool isHarmless = _options is { PreVote: true, CheckQuorum: true, LeaseBasedReads: false };
         if (Role == RaftRole.Follower && member == _leader && isHarmless)
         {
             Log($"{Id:x} forgets leader {member:x} at term {_term}, because its process seems to have ended");
             (_leader, _stoppedInTerm) = (0, _term);
-            CampaignEarly(member);
+            if (campaigns)
+            {
+                CampaignEarly(member);
+            }
+            else if (_ignoredPreVote is { } request && request.Term == _term + 1)
+            {
+                // Its sender has noticed the end first, and asks again only after an election timeout.
+                Step(request);
+            }
         }
     }
 

@@ -132,6 +132,7 @@ public sealed partial class RaftNode
             {
                 Log($"{DescribeLog()} ignored {DescribeRequest(message)}: lease is not expired "
                     + $"(remaining ticks: {_options.ElectionTick - _electionElapsed})");
+                _ignoredPreVote = message.Type == MessageType.PreVote ? message : _ignoredPreVote;
                 return false;
             }
         }

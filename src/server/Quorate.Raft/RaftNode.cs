@@ -150,15 +150,16 @@ public sealed partial class RaftNode
     public void TransferLeadership(ulong target) => StepLocal(new Message { Type = MessageType.TransferLeader, From = target });
 
     /// <summary>
-    /// Chooses a successor among the fit voters, and begins the transfer. Writes wait meanwhile, so it is the one that can finish
-    /// soonest; after a failed transfer, the others get their turn. Returns 0 if there is none, or this member does not lead.
+    /// Chooses a successor among the fit voters, and begins the transfer. Writes wait meanwhile, so it is a current one,
+    /// with the best <see cref="Rank"/>; after a failed transfer, the others get their turn. Returns 0 if there is none, or this
+    /// member does not lead.
     /// </summary>
     internal ulong HandOver(Func<ulong, bool> isFit)
     {
         (ulong successor, Progress chosen) = _others
             .Where(other => Role == RaftRole.Leader && !other.Progress.IsLearner && isFit(other.Id))
             .OrderByDescending(other => (other.Progress.State == ProgressState.Replicate, -other.Progress.Handovers,
-                other.Progress.Match, other.Progress.RecentActive))
+                Rank?.Invoke(other.Id), other.Progress.Match, other.Progress.RecentActive))
             .FirstOrDefault();
         if (successor != 0)
         {

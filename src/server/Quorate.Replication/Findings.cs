@@ -15,6 +15,9 @@ internal sealed class Findings(MemberLog log)
     /// <summary>The state of the cluster secret, from which the verdict finds the progress of a rotation.</summary>
     public SecretReport? Secret { get; set; }
 
+    /// <summary>The remaining time of the last <see cref="ConcernKind.ReplacementPending"/>; null if it is held up.</summary>
+    public TimeSpan? ReplacementDue { get; set; }
+
     public IReadOnlyList<Concern> All
     {
         get

@@ -80,6 +80,18 @@ public interface IMember
     /// <summary>What this member contributes to the verdicts of clients and peers. Each call returns a new message.</summary>
     internal Protocol.Verdicts.ContactListResponse Report => new();
 
+    /// <inheritdoc cref="Findings.ReplacementDue"/>
+    internal TimeSpan? ReplacementDue => null;
+
+    /// <summary>Lists a spare, and as the leader takes the next step towards its place.</summary>
+    internal Task<Protocol.Verdicts.SpareOfferResponse> TakeOfferAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
+        throw new NotSupportedException();
+
+    /// <inheritdoc cref="AutomaticChanges.Recorded"/>
+    internal void ObserveChanges(Action<string, string> observer)
+    {
+    }
+
     /// <summary>Reports each expired lease that this member has revoked as the leader. The observer must not block.</summary>
     internal void ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer)
     {

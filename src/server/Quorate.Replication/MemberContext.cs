@@ -44,6 +44,12 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public PeerReports PeerReports { get; } = new();
 
+    public SilenceClock Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
+    public SpareList Spares => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
+    public AutomaticChanges Changes => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
     public MemberQueues Queues { get; } = new(options.HasThreads);
 
     public MemberLifetime Lifetime { get; } = new(options.HasThreads, log, options.Supervisor);

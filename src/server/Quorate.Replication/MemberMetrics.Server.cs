@@ -14,6 +14,7 @@ public sealed partial class MemberMetrics
     private LabeledFamily<Counter>? _healthChecks;
     private LabeledFamily<Gauge>? _healthStates;
     private LabeledFamily<Counter>? _promotionFailures;
+    private LabeledFamily<Counter>? _automaticChanges;
     private LabeledFamily<Gauge>? _alarms;
 
     /// <summary>How often this member has learned of a new leader.</summary>
@@ -62,6 +63,8 @@ public sealed partial class MemberMetrics
 
     public void CountPromotionFailure(string reason) => _promotionFailures!.With(reason).Add();
 
+    internal void CountAutomaticChange(string method) => _automaticChanges!.With(method).Add();
+
     /// <summary>Counts an alarm that an applied request has raised (+1) or cleared (−1).</summary>
     public void CountAlarm(ulong memberId, string type, int difference) => _alarms!.With(type, $"{memberId:x}").Add(difference);
 
@@ -88,6 +91,8 @@ public sealed partial class MemberMetrics
             "type");
         _healthStates = _registry.Gauges("etcd_server_healthcheck", "The last outcome of a check: 1 for success, else 0.",
             "name", "type");
+        _automaticChanges = _registry.Counters("quorate_automatic_changes_total",
+            "Changes that this member has made as the leader, for a spare or a priority.", "method");
         _promotionFailures = _registry.Counters("etcd_server_learner_promote_failures", "Learners that could not be promoted.",
             "Reason");
         _alarms = _registry.Gauges("etcd_debugging_server_alarms", "Alarms raised, minus those disarmed.", "alarm_type",

@@ -91,6 +91,14 @@ public sealed partial class MemberMetrics
             "How many more voters the cluster can lose, as this member sees it; -1 without a leader or progress.",
             () => member.Verdict.FailureTolerance);
         _registry.Gauge("quorate_cluster_voters", "Members of the cluster that vote.", () => member.Verdict.Voters);
+        _registry.Gauge("quorate_cluster_spares", "Spares that offer themselves to this member.",
+            () => member.Report.Spares.Count);
+        _registry.Gauges("quorate_cluster_zone_voters", "Voters that are up in each zone, as this member sees it.", ["zone"],
+            () => member.Verdict.Members.Where(each => each is { IsLearner: false, IsUp: true, Zone.Length: > 0 })
+                .CountBy(each => each.Zone).Select(zone => (new[] { zone.Key }, (double)zone.Value)));
+        _registry.Gauge("quorate_replacement_remaining_seconds",
+            "On the leader, the time until a spare replaces a silent voter; -1 if none will.",
+            () => member.ReplacementDue?.TotalSeconds ?? -1);
         _registry.Gauges("quorate_cluster_concerns", "Things in the cluster that need attention, as this member sees it.",
             ["kind"], () => CountConcerns(member.Verdict));
         _registry.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", () => member.Keyspace.KeyCount);

@@ -55,6 +55,17 @@ public sealed record MemberOptions
     /// </summary>
     internal Func<ulong, ClusterView, Lineage?, CancellationToken, Task<Exception?>>? Published { get; init; }
 
+    /// <summary>The value of --zone; empty for none.</summary>
+    internal string Zone { get; init; } = "";
+
+    internal long LeaderPriority { get; init; }
+
+    /// <summary>Whether the member has --join-as-learner.</summary>
+    internal bool StaysLearner { get; init; }
+
+    /// <summary>Whether the member has --voters.</summary>
+    internal bool CanBeSpare { get; init; }
+
     public bool ForceNewCluster { get; init; }
 
     /// <summary>The etcd minor version that the member announces, and whose formats it writes.</summary>

@@ -25,6 +25,7 @@ internal static class VerdictJson
     {
         ["summary"] = verdict.Summary,
         ["failureTolerance"] = verdict.FailureTolerance,
+        ["placement"] = Texts(verdict.Placement.Describe()),
         ["concerns"] = new JsonArray([.. verdict.Concerns.Select(Describe)]),
         ["members"] = new JsonArray([.. verdict.Members.Select(describe)]),
     };

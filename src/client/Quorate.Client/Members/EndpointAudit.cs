@@ -45,7 +45,9 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
         // A member may listen on only one address of its name. One that is not up has its own concern.
         if (addresses is [var first, ..] && addresses.All(each => each.Header is null) && !look.Verdict.Members.Any(member =>
-            !member.IsUp && member.ClientUrls.Any(url => HostAndPort(url) == HostAndPort(first.Endpoint))))
+            !member.IsUp && member.ClientUrls.Any(url => HostAndPort(url) == HostAndPort(first.Endpoint)))
+            && !look.Verdict.Placement.Spares.SelectMany(spare => spare.ClientUrls).Select(HostAndPort)
+                .Any(spare => spare == HostAndPort(first.Endpoint) || addresses.Any(each => spare == $"{each.Address}")))
         {
             yield return new Concern(ConcernKind.SilentEndpoint, 0, $"The endpoint {first.Endpoint} does not respond as a "
                 + $"member ({first.Failure}). Check its log and its network, or take it out of the endpoints");

@@ -55,6 +55,8 @@ public sealed class ClusterVerdict
     internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
         && ((member.IsCommitStalled && (member.IsLeader || VotersUp < Quorum)) || (member.IsApplyStalled && VotersUp == 0)));
 
+    internal Placement Placement => new(this);
+
     public override string ToString() => Summary;
 
     /// <summary>How many voters are known to be up beyond the quorum, once a voter is removed.</summary>

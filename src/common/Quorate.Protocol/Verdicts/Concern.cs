@@ -13,7 +13,7 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
         or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint or ConcernKind.CertificateExpiring
         or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected or ConcernKind.SlowDisk
-        or ConcernKind.SlowLink);
+        or ConcernKind.SlowLink or ConcernKind.ReplacementPending or ConcernKind.ZoneCritical);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -58,6 +58,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.SlowLink => "slow_link",
         ConcernKind.NoProgress => "no_progress",
         ConcernKind.MemberStalled => "member_stalled",
+        ConcernKind.ReplacementPending => "replacement_pending",
+        ConcernKind.ZoneCritical => "zone_critical",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -52,10 +52,15 @@ internal static class ConcernFinder
             return found;
         }
 
-        found.AddRange(cluster.Members.Where(member => member is { IsLearner: true, IsUp: true }).Select(learner =>
-            new Concern(ConcernKind.LearnerWaits, learner.Id,
+        found.AddRange(cluster.Members.Where(member => member is { IsLearner: true, IsUp: true, NeedsNoPromotion: false })
+            .Select(learner => new Concern(ConcernKind.LearnerWaits, learner.Id,
                 $"{learner.Label} is a learner, and does not vote. Unless that is intended, promote it",
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));
+        if (cluster.Placement.FindConcern() is { } zone)
+        {
+            found.Add(zone);
+        }
+
         if (cluster.Voters % 2 == 0)
         {
             string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
@@ -138,8 +143,10 @@ internal static class ConcernFinder
         var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,
             $"{(member.IsLearner ? "Learner" : "Voter")} {member.Label} {fault}");
         string verb = VerbFor(member);
+        bool hasSpare = cluster.Members.SelectMany(each => each.Findings)
+            .Any(each => each.Kind == ConcernKind.ReplacementPending && each.MemberId == member.Id);
         bool mayRun = hasOtherData || mayBeJoining || member.Condition is MemberCondition.Isolated or MemberCondition.Behind;
-        return cluster.FailureTolerance < 0 || mayRun ? concern
+        return cluster.FailureTolerance < 0 || mayRun || hasSpare ? concern
             : concern with
             {
                 Text = $"{concern.Text}. If it is gone for good, {verb} it",

@@ -89,4 +89,10 @@ public enum ConcernKind
 
     /// <summary>A part of a member has work and finishes none, so that the member fails its readiness probe.</summary>
     MemberStalled,
+
+    /// <summary>A voter is silent, and a spare will replace it, or says why it cannot.</summary>
+    ReplacementPending,
+
+    /// <summary>The cluster would lose its quorum with one of its zones.</summary>
+    ZoneCritical,
 }

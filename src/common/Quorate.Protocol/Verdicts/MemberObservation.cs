@@ -63,6 +63,18 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Its contacts with the members that it has failed to call.</summary>
     internal IReadOnlyList<Contact> FailedDials { get; init; } = [];
 
+    /// <summary>Empty if it has none, or is not known.</summary>
+    internal string Zone { get; init; } = "";
+
+    internal long LeaderPriority { get; init; }
+
+    /// <summary>Whether it is a learner on purpose, or a spare that the leader promotes when there is a place.</summary>
+    internal bool NeedsNoPromotion { get; init; }
+
+    internal IReadOnlyList<Spare> Spares { get; init; } = [];
+
+    internal IReadOnlyList<AutomaticChange> Changes { get; init; } = [];
+
     /// <summary>Passes what is known about the member on to a client.</summary>
     internal void AddTo(Contact contact)
     {
@@ -77,6 +89,10 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
             IsCommitStalled = IsCommitStalled,
             IsApplyStalled = IsApplyStalled,
             Secret = Secret,
+            Zone = Zone,
+            LeaderPriority = LeaderPriority,
+            StaysLearner = NeedsNoPromotion,
+            Changes = { Changes },
             Findings = { Findings.Select(each => each.ToFinding()) },
         };
     }
@@ -93,6 +109,11 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         NeedsCompaction = report.NeedsCompaction,
         IsDiskLow = report.IsDiskLow,
         Secret = report.Secret,
+        Zone = report.Zone,
+        LeaderPriority = report.LeaderPriority,
+        NeedsNoPromotion = report.StaysLearner || report.IsSpare,
+        Spares = report.Spares,
+        Changes = report.Changes,
         FailedDials = report.Contacts.Where(each => each.DialError.Length > 0).ToArray(),
         Findings = [.. report.Findings.Select(Concern.From)],
     };

@@ -35,6 +35,7 @@ import { observeMembers } from './direct.js';
  * @typedef {object} Verdict How many more members the cluster can lose, and what needs attention.
  * @property {string} summary Continues "The cluster".
  * @property {number} failureTolerance
+ * @property {string[]} placement Sentences about zones, spares and automatic changes.
  * @property {{ isFault: boolean, text: string, command: string | null }[]} concerns
  */
 

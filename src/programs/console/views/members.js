@@ -97,7 +97,7 @@ export async function view(page, _, signal) {
       fill(verdictPlace, outageView());
       throw error;
     });
-    const state = JSON.stringify([verdict?.summary, verdict?.concerns]);
+    const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.placement]);
     if (state !== shownVerdict) {
       // Only after a change, so that what the user has selected stays.
       shownVerdict = state;
@@ -245,7 +245,7 @@ function actions(row, all, refresh) {
 }
 
 /** @param {import('../parts/cluster.js').Verdict} verdict */
-function verdictView({ summary, failureTolerance, concerns }) {
+function verdictView({ summary, failureTolerance, concerns, placement }) {
   const isGood = failureTolerance > 0 && !concerns.some(({ isFault }) => isFault);
   return [
     h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}`),
@@ -253,5 +253,6 @@ function verdictView({ summary, failureTolerance, concerns }) {
       h('p', {}, text + (command ? ':' : '.')),
       command && copyable(command.replace(/^etcdctl/, () => invocation())),
     ]),
+    ...placement.map((sentence) => h('p', {}, sentence)),
   ];
 }

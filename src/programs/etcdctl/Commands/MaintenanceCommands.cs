@@ -3,6 +3,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -143,6 +144,28 @@ internal static class MaintenanceCommands
         return failed ? ExitCodes.Error : ExitCodes.Success;
     }
 
+    private static async Task WarnOfPriorityAsync(EtcdClient client, ulong target)
+    {
+        try
+        {
+            ContactListResponse own = await client.CallAsync((calls, options) => new Contacts.ContactsClient(calls)
+                .ContactListAsync(new ContactListRequest(), options), isRead: false).ConfigureAwait(false);
+            Dictionary<ulong, long> priorities = own.Contacts.Where(each => each.Report is { StaysLearner: false })
+                .ToDictionary(each => each.MemberId, each => each.Report.LeaderPriority);
+            priorities[own.Header.MemberId] = own.LeaderPriority;
+            if (priorities.MaxBy(each => each.Value) is var best && best.Value > priorities.GetValueOrDefault(target))
+            {
+                await Console.Error.WriteLineAsync("Warning: this will be undone after a minute or more, because "
+                    + $"{best.Key:x} has a higher --leader-priority, unless the new leader runs Go etcd or Quorate before 0.5.0")
+                    .ConfigureAwait(false);
+            }
+        }
+        catch (EtcdException)
+        {
+            // Go etcd has no priorities, and the transfer has succeeded in any case.
+        }
+    }
+
     private static async Task<int> MoveLeaderAsync(CtlContext context)
     {
         if (context.Arguments.Count != 1)
@@ -178,6 +201,7 @@ internal static class MaintenanceCommands
                 context.Printer.Print(response, () =>
                     context.Printer.Line($"Leadership transferred from {status.Header.MemberId:x} to {target:x}"),
                     json => json.Object(() => json.Header("header", response.Header)));
+                await WarnOfPriorityAsync(client, target).ConfigureAwait(false);
                 return ExitCodes.Success;
             }
         }

@@ -2,6 +2,7 @@ using System.Globalization;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -37,6 +38,7 @@ internal static class MemberStatusCommand
         if (context.Format is "simple" or "table")
         {
             printer.Line($"\nThe cluster {verdict.Summary}.{string.Concat(verdict.Concerns.Select(each => $"\n- {each}"))}");
+            printer.Write(string.Concat(verdict.Placement.Describe().Select(sentence => $"{sentence}\n")));
         }
 
         return verdict switch
@@ -89,6 +91,7 @@ internal static class MemberStatusCommand
             ("Lag", "lag", $"{member.Lag}"),
             ("DBSize", "dbSize", $"{member.DatabaseSize}"),
             ("DBSizeQuota", "dbSizeQuota", $"{member.Quota}"),
+            ("LeaderPriority", "leaderPriority", member.LeaderPriority == 0 ? "" : $"{member.LeaderPriority}"),
         }.Where(number => number.Value.Length > 0);
 
     private static void WriteJson(JsonWriter json, ClusterVerdict verdict, bool isHex) => json.Object(() =>
@@ -106,6 +109,7 @@ internal static class MemberStatusCommand
                 json.Name(name).Raw(value);
             }
 
+            json.OptionalText("zone", member.Zone);
             json.OptionalText("version", member.Version ?? "");
             json.OptionalText("quorateVersion", member.QuorateVersion ?? "");
             json.OptionalText("quorateCommit", member.QuorateCommit ?? "");
@@ -118,12 +122,40 @@ internal static class MemberStatusCommand
             json.Name("text").Text(concern.Text);
             json.OptionalText("command", concern.Command ?? "");
         }));
+        WriteJson(json, verdict.Placement);
     });
+
+    private static void WriteJson(JsonWriter json, Placement placement)
+    {
+        if (placement.CriticalZones is { } zones)
+        {
+            json.Name("criticalZones").Array(zones, zone => json.Text(zone));
+        }
+
+        if (placement.Spares is [_, ..] spares)
+        {
+            json.Name("spares").Array(spares, spare => json.Object(() =>
+            {
+                json.Name("name").Text(spare.Name);
+                json.OptionalText("zone", spare.Zone);
+            }));
+        }
+
+        if (placement.Changes is [_, ..] changes)
+        {
+            json.Name("automaticChanges").Array(changes, change => json.Object(() =>
+            {
+                json.Name("ageMs").Raw($"{change.AgeMs}");
+                json.Name("text").Text(change.Text);
+            }));
+        }
+    }
 
     private static void PrintFields(Printer printer, ClusterVerdict verdict)
     {
         printer.QuotedField("Summary", verdict.Summary);
         printer.Field("FailureTolerance", verdict.FailureTolerance);
+        verdict.Placement.Describe().ToList().ForEach(sentence => printer.QuotedField("Placement", sentence));
         foreach (MemberObservation member in verdict.Members)
         {
             printer.Line("");

@@ -17,6 +17,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
     private readonly Preflight _preflight = new(settings, options, network);
     private readonly LearnerClaim _claim = new(options);
+    private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
 
     /// <summary>Whether this member has had an id beside its namesake, to which an operator must have agreed.</summary>
     private bool _mayShareName;
@@ -40,7 +41,11 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         }
 
         ClusterMember? own = listing.Members.FirstOrDefault(HasOwnUrl);
-        CheckName(listing, own);
+        if (_candidacy is null || own is not null)
+        {
+            CheckName(listing, own);
+        }
+
         bool isUnused = own is { IsLearner: true, IsStarted: false } && own.Id != SpentId;
         if (own is null && _claim.IsPausing)
         {
@@ -48,7 +53,11 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
                 $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
         }
 
-        CheckTurn(listing);
+        if (_candidacy is null)
+        {
+            CheckTurn(listing);
+        }
+
         List<(ClusterMember Voter, RemoteCluster Answer)> voters =
             await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
         start = await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
@@ -56,6 +65,14 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         if (own is null)
         {
             _claim.Record();
+            if (_candidacy is not null && await _candidacy.OfferAsync(listing, answers, 0, cancellation).ConfigureAwait(false))
+            {
+                log.Info("the leader has added this spare as a learner", cluster, ("peer-urls", options.PeerUrls));
+                return null;
+            }
+
+            CheckName(listing, own);
+            CheckTurn(listing);
             await ClusterFinder.ChangeAsync(network.AddLearnerAsync(listing.Endpoint, options.PeerUrls, cancellation),
                 "waiting for the cluster to add this member").ConfigureAwait(false);
             log.Info("added this member to the cluster as a learner", cluster, ("peer-urls", options.PeerUrls));
@@ -70,6 +87,11 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
             log.Warn("removed the former id of this member, because its data directory is empty", cluster,
                 ("former-member-id", own.HexId), ("data-dir", options.DataDirectory));
             return null;
+        }
+
+        if (_candidacy is not null)
+        {
+            new SpareCopy(options.Files, options.DataDirectory, options.LogDirectory).Begin(own.Id);
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),

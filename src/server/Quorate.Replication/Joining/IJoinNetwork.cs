@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Replication.Joining;
 
@@ -32,6 +33,9 @@ internal interface IJoinNetwork
     Task UpdateAsync(JoinEndpoint endpoint, ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation);
 
     Task RemoveAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation);
+
+    /// <summary>A member that knows no spares refuses it with the code UNIMPLEMENTED.</summary>
+    Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation);
 
     /// <summary>Returns <see cref="Joiner.Describe"/> of a member. Throws if that member was started with data.</summary>
     Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation);

@@ -10,6 +10,12 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// <summary>Whether the member does not have itself promoted.</summary>
     public bool StaysLearner { get; init; }
 
+    /// <summary>The number of voters at which the member waits as a spare; 0 if it always joins.</summary>
+    public int Voters { get; init; }
+
+    /// <summary>The silence after which a spare replaces a voter; zero for never.</summary>
+    public TimeSpan ReplaceDeadAfter { get; init; }
+
     /// <summary>Whether the member behaves like the version of its cluster, because --compat-version is not set.</summary>
     public bool FollowsClusterVersion { get; init; } = true;
 

@@ -18,7 +18,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 {
     private const string IsStarting = "is starting, or already has data";
 
-    private readonly MemberOptions _options = options with { UsesJoin = true, InitialCluster = [], JoinsExisting = false };
+    private readonly MemberOptions _options = options with
+    {
+        UsesJoin = true,
+        InitialCluster = [],
+        JoinsExisting = false,
+        StaysLearner = settings.StaysLearner,
+        CanBeSpare = settings.Voters > 0,
+    };
+
     private readonly MemberLog _log = new(options.Log);
     private readonly string _run = NewToken(options.Random);
     private readonly Lock _gate = new();
@@ -30,6 +38,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     /// <summary>The result of <see cref="DiscardIfSpent"/> for the start before this one; 0 for none.</summary>
     public ulong SpentId { get; init; }
+
+    /// <summary>Called with true while the member waits as a spare, and with false while it finds no cluster.</summary>
+    public Func<bool, Task> StandBy { get; set; } = _ => Task.CompletedTask;
 
     /// <summary>
     /// Completes when the member that was started has its peer URLs and its vote in the cluster, or has ended.
@@ -46,6 +57,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         var finder = new ClusterFinder(network, transport);
         var split = new SplitCheck(settings, _options, network, transport);
+        CopyIn(_options).FinishDiscarding();
         MemberOptions start;
         if (settings.EmptyDirectory is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
@@ -76,10 +88,17 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <summary>
     /// A learner can acknowledge entries before the cluster lists it as started. If it then loses its disk and takes its id
     /// again, it fails before it has applied anything. This deletes what such a member has written, and returns its id, for
-    /// <see cref="SpentId"/> of the next start. For any other member that has stopped, it does nothing and returns 0.
+    /// <see cref="SpentId"/> of the next start. So it does for a spare that was removed before it voted. For any other member
+    /// that has stopped, it does nothing and returns 0.
     /// </summary>
     public static ulong DiscardIfSpent(Member stopped)
     {
+        if (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped))
+        {
+            CopyIn(stopped.Options).Discard();
+            return stopped.Id;
+        }
+
         if (!ShowsSpentId(stopped.Failure) || stopped.AppliedIndex > 0)
         {
             return 0;
@@ -95,6 +114,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         options.Files.SyncDirectory(options.LogDirectory);
         return stopped.Id;
     }
+
+    /// <summary>Whether a member has come as a spare, and does not know of a vote yet.</summary>
+    public static bool IsSpare(Member member) => member.Options.CanBeSpare && CopyIn(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>
@@ -128,6 +150,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return _request.Value.Voters.Task;
         }
     }
+
+    private static SpareCopy CopyIn(MemberOptions options) => new(options.Files, options.DataDirectory, options.LogDirectory);
 
     private static string NewToken(Random random) => $"{random.NextInt64():x16}{random.NextInt64():x16}";
 
@@ -179,8 +203,18 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
             await finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
-            return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
+            try
+            {
+                return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
+            }
+            catch (WaitException wait) when (wait.IsSpare)
+            {
+                await StandBy(true).ConfigureAwait(false);
+                throw;
+            }
         }
+
+        await StandBy(false).ConfigureAwait(false);
 
         if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
             ?? Preflight.FindWrongFlag(failures)) is { } problem)
@@ -222,6 +256,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
                 : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
+            voters = settings.Voters > 0 ? Math.Min(voters, settings.Voters) : voters;
             _directory!.Check();
             _log.Info("initializing a new cluster, because all members of --join are empty", ("voters", voters));
             request.Voters.SetResult(voters);

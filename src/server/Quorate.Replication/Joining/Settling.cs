@@ -11,6 +11,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     private readonly MemberOptions _options = member.Options;
     private readonly MemberLog _log = new(member.Options.Log) { LocalId = member.Id.ToString("x") };
     private readonly ClusterFinder _finder = new(network, transport);
+    private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, member.Options, network) : null;
 
     /// <summary>
     /// Completes when nothing is left to do, or when the member ends. It does not watch after that: an operator may change the
@@ -48,18 +49,20 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
 
             if (!own.IsLearner || settings.StaysLearner)
             {
+                new SpareCopy(_options.Files, _options.DataDirectory, _options.LogDirectory).Keep();
                 _log.Info(own.IsLearner ? "this member is a learner of its cluster" : "this member is a voter of its cluster",
                     _log.Local);
                 return true;
             }
         }
 
-        MemberListing listing = await ListAsync().ConfigureAwait(false);
+        (MemberListing listing, List<MemberListing> answers) = await ListAsync().ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == member.Id) is not { } listed)
         {
             // A member whose log ends before its own addition knows no peer that could tell it of its removal.
             await _finder.ConfirmAsync(listing, each => each.Id == member.Id, member.Ending).ConfigureAwait(false);
             await member.EndAsRemovedAsync().ConfigureAwait(false);
+            await member.Stopped.WaitAsync(member.Ending).ConfigureAwait(false);
             return true;
         }
 
@@ -75,6 +78,12 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
             throw CatchingUp();
         }
 
+        if (_candidacy is not null
+            && await _candidacy.OfferAsync(listing, answers, member.Id, member.Ending).ConfigureAwait(false))
+        {
+            return false;
+        }
+
         await ClusterFinder.ChangeAsync(network.PromoteAsync(listing.Endpoint, member.Id, member.Ending),
             "waiting for the cluster to promote this member").ConfigureAwait(false);
         return false;
@@ -87,7 +96,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         : string.Join("; ", transport.Transfers.Prepend($"it has applied {member.AppliedIndex} entries")));
 
     /// <summary>Also asks the members that this one knows, because those of --join may have left since.</summary>
-    private async Task<MemberListing> ListAsync()
+    private async Task<(MemberListing, List<MemberListing>)> ListAsync()
     {
         IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
@@ -113,7 +122,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
                 answer is null ? null : Lineage.Advice);
         }
 
-        return listing;
+        return (listing, answers);
     }
 
     private async Task UpdateAsync(MemberListing listing, ClusterMember listed)

@@ -7,6 +7,7 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
 {
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan s_sparePause = TimeSpan.FromSeconds(4);
 
     /// <summary>Shorter waits are part of every join, and are not logged.</summary>
     private static readonly TimeSpan s_quietTime = TimeSpan.FromMilliseconds(500);
@@ -18,6 +19,7 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
 
     /// <summary>For each reason since the last step that was taken, how long the member had waited at its next line.</summary>
     private readonly Dictionary<string, TimeSpan> _nextLines = [];
+    private string? _spareCause;
 
     /// <summary>Gets the reason after each attempt if the member has been stuck for some seconds, and otherwise null.</summary>
     public required Action<WaitException?> Stuck { get; init; }
@@ -28,6 +30,7 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
         long since = _time.GetTimestamp();
         while (true)
         {
+            TimeSpan longest = s_longestPause;
             try
             {
                 bool isDone = await step().ConfigureAwait(false);
@@ -43,12 +46,13 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
             catch (WaitException wait)
             {
                 cancellation.ThrowIfCancellationRequested();
+                longest = wait.IsSpare ? s_sparePause : longest;
                 Log(wait, _time.GetElapsedTime(since));
                 Stuck(wait.Remedy is not null && _time.GetElapsedTime(since) >= s_lastingTime ? wait : null);
             }
 
             // The pauses differ, so that members that were started together do not keep colliding.
-            long pause = Math.Clamp(_time.GetElapsedTime(since).Ticks / 8, s_shortestPause.Ticks, s_longestPause.Ticks);
+            long pause = Math.Clamp(_time.GetElapsedTime(since).Ticks / 8, s_shortestPause.Ticks, longest.Ticks);
             await _time.PauseAsync(new TimeSpan(options.Random.NextInt64(pause / 2, pause)), cancellation).ConfigureAwait(false);
         }
     }
@@ -60,10 +64,16 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
             return;
         }
 
+        if (wait.IsSpare && wait.Cause == _spareCause)
+        {
+            return;
+        }
+
+        _spareCause = wait.IsSpare ? wait.Cause : null;
         _nextLines[wait.Message] = waited + s_logInterval;
         (string, object?)[] fields = wait.Remedy is null ? [("cause", wait.Cause)]
             : [("cause", wait.Cause), ("remedy", wait.Remedy)];
-        if (waited < s_logInterval && !wait.NeedsOperator)
+        if (wait.IsSpare || (waited < s_logInterval && !wait.NeedsOperator))
         {
             log.Info(wait.Message, fields);
         }

@@ -9,12 +9,17 @@ internal sealed class WaitException(string message, string cause, string? remedy
     /// <summary>Whether waiting alone cannot help.</summary>
     public bool NeedsOperator { get; private init; }
 
+    /// <summary>Whether the member is a spare, for which waiting is the normal state.</summary>
+    public bool IsSpare { get; private init; }
+
     public string Cause => cause;
 
     public string? Remedy => remedy;
 
     /// <summary>The cause and the remedy, for a finding.</summary>
     public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";
+
+    public static WaitException AsSpare(string cause) => new("waiting as a spare", cause) { IsSpare = true };
 
     /// <param name="reason">Why waiting alone cannot help, as the end of a constant line of the log.</param>
     public static WaitException ForOperator(string reason, string cause, string? remedy) =>

@@ -89,7 +89,7 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     /// </summary>
     public string? Check(ConfChangeV2 change)
     {
-        EtcdException? refusal = owner.CheckChange(node, change);
+        EtcdException? refusal = FindRefusal(change, _forwarded is null && _underWay is { IsFinished: false } ? _underWay : null);
         if (refusal is not null && _forwarded is { Entries: [{ Type: EntryType.ConfChange } entry], From: var from }
             && local.Transport.HonoursProposalTerms(from))
         {
@@ -159,12 +159,22 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
         return node.HandOver(local.IsConnected) != 0;
     }
 
+    /// <param name="own">Its proposal, if this member has made it.</param>
+    private EtcdException? FindRefusal(ConfChangeV2 change, PendingProposal? own) => own?.Holds switch
+    {
+        { } holds when node.Role != RaftRole.Leader || !holds() => new(StatusCode.Aborted, "the cluster has changed meanwhile"),
+
+        // etcd's rule admits no learner while a voter of three is down, although a learner does not change the quorum.
+        not null when change.Changes is [{ Type: ConfChangeType.AddLearnerNode }] => null,
+        _ => owner.CheckChange(node, change),
+    };
+
     /// <summary>
     /// Ends a membership change with an error if the current members no longer allow it. Returns true if it did.
     /// </summary>
     private bool EndIfRefused(PendingProposal change)
     {
-        if (owner.CheckChange(node, RaftWire.DecodeConfChange(change.Data).ToV2()) is not { } refusal)
+        if (FindRefusal(RaftWire.DecodeConfChange(change.Data).ToV2(), change) is not { } refusal)
         {
             return false;
         }

@@ -26,7 +26,10 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
     {
         if (_stoppedLeader != 0 && local.Inbox.Messages.IsEmpty)
         {
-            node.ReportStopped(_stoppedLeader);
+            // A longer election timeout is how operators of etcd keep a distant member from leading.
+            node.ReportStopped(_stoppedLeader, campaigns: !local.Cluster.Voters.Any(voter => voter.Id != _stoppedLeader
+                && local.IsConnected(voter.Id) && local.PeerReports.ReportOf(voter.Id)?.ElectionTimeoutMs is > 0 and long timeout
+                && timeout < (long)local.Options.ElectionTimeout.TotalMilliseconds));
             _stoppedLeader = 0;
         }
     }

@@ -34,6 +34,9 @@ internal sealed class PendingProposal : PendingCall
     /// <summary>Propose only while this member leads in this term. With 0, propose in any term, through any leader.</summary>
     public ulong OnlyInTerm { get; init; }
 
+    /// <summary>For a configuration change on which the leader has decided: whether its reasons still hold.</summary>
+    public Func<bool>? Holds { get; init; }
+
     /// <summary>Whether the raft core has accepted it. From then on its outcome is unknown until it is applied.</summary>
     public bool WasProposed { get; set; }
 

@@ -23,8 +23,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
             await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);
         }
 
-        string[] urls = [.. peerUrls.Order(StringComparer.Ordinal)];
-        var member = new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
+        ClusterMember member = NewMember(peerUrls, isLearner);
         if (await _check.CheckAddAsync(member, cancellation).ConfigureAwait(false) is { } refusal)
         {
             throw refusal;
@@ -33,6 +32,12 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         ConfChangeType type = isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
         await proposer.ProposeChangeAsync(type, member.Id, member.ToJson(), cancellation).ConfigureAwait(false);
         return member;
+    }
+
+    public ClusterMember NewMember(IReadOnlyList<string> peerUrls, bool isLearner)
+    {
+        string[] urls = [.. peerUrls.Order(StringComparer.Ordinal)];
+        return new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
     }
 
     public async Task RemoveAsync(ulong id, CancellationToken cancellation)

@@ -41,12 +41,13 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     public ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         ProposeRaw(id, data, EntryType.Normal, cancellation);
 
+    /// <param name="holds">If it is given, the change is proposed only while this member leads, and this is true.</param>
     public async Task ProposeChangeAsync(ConfChangeType type, ulong target, ReadOnlyMemory<byte> context,
-        CancellationToken cancellation)
+        CancellationToken cancellation, Func<bool>? holds = null)
     {
         ulong id = ids.Next();
-        await ProposeRaw(id, RaftWire.Encode(new ConfChange(id, type, target, context)), EntryType.ConfChange, cancellation)
-            .ConfigureAwait(false);
+        byte[] change = RaftWire.Encode(new ConfChange(id, type, target, context));
+        await ProposeRaw(id, change, EntryType.ConfChange, cancellation, holds).ConfigureAwait(false);
     }
 
     /// <summary>Proposes a request of the member itself. Logs a failure and returns false: the caller tries again.</summary>
@@ -143,12 +144,14 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         _ => 0,
     };
 
-    private ValueTask<object> ProposeRaw(ulong id, byte[] data, EntryType type, CancellationToken cancellation) =>
+    private ValueTask<object> ProposeRaw(ulong id, byte[] data, EntryType type, CancellationToken cancellation,
+        Func<bool>? holds = null) =>
         Enqueue(new PendingProposal
         {
             Id = id,
             Data = data,
             Type = type,
+            Holds = holds,
             Cost = EntryCost.Of(data.Length),
             Kind = ProposalKind.Own,
             Started = _time.GetTimestamp(),

@@ -41,6 +41,13 @@ internal static class LocalVerdict
         NeedsCompaction = NeedsCompaction(local, stores),
         SchedulingDelayMs = local.State.SchedulingDelayMs,
         Secret = local.Findings.Secret,
+        Zone = local.Options.Zone,
+        LeaderPriority = local.Options.LeaderPriority,
+        ElectionTimeoutMs = (long)local.Options.ElectionTimeout.TotalMilliseconds,
+        StaysLearner = local.Options.StaysLearner,
+        IsSpare = local.Options.CanBeSpare && local.IsLearner,
+        Spares = { local.Spares.All },
+        Changes = { local.Changes.Recent },
         IsCommitStalled = stalls.Any(stall => stall.Task == Stall.Commit),
         IsApplyStalled = stalls.Any(stall => stall is { Part: Stall.Progress, Task: not (Stall.Commit or Stall.Dispatch) }),
         Findings =
@@ -56,6 +63,7 @@ internal static class LocalVerdict
                 MemberId = peer.Id,
                 IsConnected = local.IsConnected(peer.Id),
                 SilenceMs = (long?)local.Transport.SinceLastContact(peer.Id)?.TotalMilliseconds ?? -1,
+                QuorumSilenceMs = (long)local.Silence.Of(peer.Id).TotalMilliseconds,
                 DialError = local.IsConnected(peer.Id) ? ""
                     : string.Concat((local.Transport.LastFailureOf(peer.PeerUrls) ?? "").Take(MaxErrorLength)),
                 IsTlsRefused = !local.IsConnected(peer.Id) && local.Transport.WasTlsRefused(peer.PeerUrls),

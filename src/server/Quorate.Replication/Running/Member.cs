@@ -6,6 +6,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication;
 using Quorate.Replication.Applying;
@@ -150,6 +151,16 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     internal Findings Findings => _local.Findings;
 
     void IMember.ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer) => _local.LeaseExpired = observer;
+
+    void IMember.ObserveChanges(Action<string, string> observer) => _local.Changes.Recorded = observer;
+
+    TimeSpan? IMember.ReplacementDue =>
+        Findings.All.Any(each => each.Kind == ConcernKind.ReplacementPending) ? Findings.ReplacementDue : null;
+
+    Task<SpareOfferResponse> IMember.TakeOfferAsync(SpareOfferRequest offer) => _parts.SpareOffers.TakeAsync(offer);
+
+    /// <summary>Whether a forced recovery has removed this member.</summary>
+    internal bool IsReplaced => _parts.Removal.IsReplaced;
 
     internal Lineage? Lineage => _local.Lineage;
 

@@ -6,6 +6,7 @@ using Quorate.Replication.Applying;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Spares;
 using Quorate.Replication.Starting;
 using Quorate.Replication.Upkeep;
 using Quorate.Replication.Upkeep.Corruption;
@@ -109,6 +110,7 @@ internal static class MemberFactory
         var admission = new Admission(local, start, applier);
         var removal = new Removal(local);
         var alarm = new NoSpaceAlarm(local, applier, proposer);
+        var members = new MembershipRequests(local, proposer, reads);
         var owner = new LoopOwner(local, tasks, admission, removal, alarm);
         var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
         return new MemberParts
@@ -120,7 +122,8 @@ internal static class MemberFactory
             Peers = new PeerConnections(local, admission),
             Proposer = proposer,
             Reads = reads,
-            MembershipRequests = new MembershipRequests(local, proposer, reads),
+            MembershipRequests = members,
+            SpareOffers = new SpareOffers(local, proposer, reads, members),
             Leadership = new LeadershipTransfer(local),
             Leases = new LeaseRequests(local, stores.Leases, checkpoints, reads),
             Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),

@@ -1,5 +1,6 @@
 using Quorate.Replication.Applying;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Spares;
 using Quorate.Replication.Starting;
 using Quorate.Replication.Upkeep;
 using Quorate.Replication.Upkeep.Corruption;
@@ -29,6 +30,8 @@ internal sealed class MemberParts
     public required ReadBarrier Reads { get; init; }
 
     public required MembershipRequests MembershipRequests { get; init; }
+
+    public required SpareOffers SpareOffers { get; init; }
 
     public required LeadershipTransfer Leadership { get; init; }
 

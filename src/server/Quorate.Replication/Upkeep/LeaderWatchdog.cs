@@ -6,7 +6,7 @@ namespace Quorate.Replication.Upkeep;
 /// <summary>
 /// Makes a leader hand over when it has diverged, delivers or applies no entries, or has a full disk. It still sends
 /// heartbeats, so the others would never replace it. The successor must prove that it does better: if all members are stuck,
-/// nothing happens.
+/// nothing happens. A healthy leader hands over in the same way to a voter with a higher priority.
 /// </summary>
 internal sealed class LeaderWatchdog(MemberContext local)
 {
@@ -15,6 +15,7 @@ internal sealed class LeaderWatchdog(MemberContext local)
 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly Dictionary<ulong, Task<bool>> _proofs = [];
+    private readonly LeaderPreference _preference = new(local);
     private ulong _applied;
     private long _lastProgress = local.Options.Time.GetTimestamp();
     private long _lastAsked = local.Options.Time.GetTimestamp();
@@ -39,14 +40,15 @@ internal sealed class LeaderWatchdog(MemberContext local)
         bool isStuck = _time.GetElapsedTime(_lastProgress) >= StuckElections * local.Options.ElectionTimeout;
         string? fault = local.Divergence.Reason is null ? null : "has diverged";
         fault = isStuck ? "applies no entries" : fault;
-        if (node.Role != RaftRole.Leader || node.Transferee != 0 || (fault is null && !local.Disk.IsFull))
+        bool isHealthy = fault is null && !local.Disk.IsFull;
+        _preference.Tick(node);
+        if (node.Role != RaftRole.Leader || node.Transferee != 0 || (isHealthy && !_preference.HasCandidate))
         {
             _proofs.Clear();
         }
-        else if (node.HandOver(id => _proofs.GetValueOrDefault(id) is { IsCompletedSuccessfully: true } fit && fit.Result) != 0)
+        else if (node.HandOver(isHealthy ? IsPreferred : IsProven) is not 0 and var chosen)
         {
-            local.Log.Warn($"this leader {fault ?? "has a full disk"}, and hands over", local.Log.Local,
-                ("transferee-member-id", node.Transferee.ToString("x")));
+            Announce(chosen, isHealthy ? null : fault ?? "has a full disk");
         }
         else if (_time.GetElapsedTime(_lastAsked) >= local.Options.ElectionTimeout)
         {
@@ -56,6 +58,22 @@ internal sealed class LeaderWatchdog(MemberContext local)
             {
                 _proofs[voter.Id] = IsFitAsync(voter, isStuck, needsSpace: fault is null);
             }
+        }
+    }
+
+    private bool IsProven(ulong voter) => _proofs.GetValueOrDefault(voter) is { IsCompletedSuccessfully: true } fit && fit.Result;
+
+    private bool IsPreferred(ulong voter) => IsProven(voter) && _preference.IsCandidate(voter);
+
+    private void Announce(ulong successor, string? fault)
+    {
+        if (fault is null)
+        {
+            _preference.NoteHandover(successor);
+        }
+        else
+        {
+            local.Log.Warn($"this leader {fault}, and hands over", local.Log.Local, ("transferee-member-id", $"{successor:x}"));
         }
     }
 

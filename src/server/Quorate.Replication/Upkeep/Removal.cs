@@ -38,6 +38,9 @@ internal sealed class Removal(MemberContext local)
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
+    /// <inheritdoc cref="_isReplaced"/>
+    public bool IsReplaced => _isReplaced;
+
     /// <summary>
     /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
     /// one, many times a second, so reports during a check and shortly after it are ignored.
@@ -106,8 +109,9 @@ internal sealed class Removal(MemberContext local)
 
             WasRemoved = true;
             string keepOut = local.Options.UsesJoin ? ". To keep it out, disable its service before you delete its data" : "";
-            _log.Warn("server error", ("error", Reason),
-                ("remedy", $"to let it in again, {Refusals.Rejoin(local.Options)}{keepOut}"));
+            string goal = !local.Options.CanBeSpare ? "to let it in again"
+                : "if it was away, a spare has taken its place. To make this host a spare";
+            _log.Warn("server error", ("error", Reason), ("remedy", $"{goal}, {Refusals.Rejoin(local.Options)}{keepOut}"));
             _log.Warn(GetDataDirectoryAdvice(isKnown));
             local.Lifetime.BeginEnd(Reason);
         }

@@ -56,6 +56,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
         _publisher.PublishUnlessReady();
         FastForward();
         _patches.Tick();
+        local.Silence.Tick();
         if (IsDue(ref _lastVersionCheck, s_versionInterval))
         {
             _storageVersion.Update();

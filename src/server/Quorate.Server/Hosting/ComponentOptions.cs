@@ -33,6 +33,8 @@ internal static class ComponentOptions
         HeartbeatInterval = TimeSpan.FromMilliseconds(options.Member.HeartbeatInterval.Value),
         ElectionTimeout = TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value),
         PreVote = options.Clustering.PreVote.Value,
+        Zone = options.Clustering.Zone.Value.Trim(),
+        LeaderPriority = options.Clustering.LeaderPriority.Value,
         InitialElectionTickAdvance = options.Member.InitialElectionTickAdvance.Value,
         StrictReconfigCheck = options.Clustering.StrictReconfigCheck.Value,
         MaxLearners = int.CreateSaturating(options.Features.MaxLearners.Value),
@@ -77,6 +79,8 @@ internal static class ComponentOptions
     public static JoinSettings ForJoin(EtcdOptions options) => new([.. options.UrlsToJoin.Select(url => url.Text)])
     {
         StaysLearner = options.Join.AsLearner.Value,
+        Voters = int.CreateSaturating(options.Join.Voters.Value),
+        ReplaceDeadAfter = options.Join.ReplaceDeadAfter.Value,
         FollowsClusterVersion = !options.Features.CompatVersion.IsSet,
         WaivedProtections = [.. ((Flag<bool>[])[options.Security.ClientCertAuth, options.Security.PeerClientCertAuth])
             .Where(flag => flag is { IsSet: true, Value: false }).Select(flag => flag.Name)],

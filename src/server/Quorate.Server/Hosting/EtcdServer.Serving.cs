@@ -22,8 +22,9 @@ namespace Quorate.Server.Hosting;
 public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
+    /// <param name="seated">For a spare, completes when it votes. Until then it may return to waiting, and serves nobody.</param>
     internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsSettings tls,
-        OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
+        OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
@@ -58,12 +59,13 @@ public sealed partial class EtcdServer
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
         await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(), cancellation).ConfigureAwait(false);
+        await WaitUnlessStoppedAsync(seated, cancellation).ConfigureAwait(false);
         if (_options.Security.Secret.IsEnforced)
         {
             await WaitUnlessStoppedAsync(InitialAuthentication.EnableAsync(_member), cancellation).ConfigureAwait(false);
         }
 
-        await waiting.DisposeAsync().ConfigureAwait(false);
+        await waiting.HandOverAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
         Supervisor.Observe("gateway", Task.Run(_api.PrepareGateway, CancellationToken.None));
     }

@@ -72,7 +72,6 @@ internal sealed class EtcdServerStarter(EtcdLog log)
                     return server;
                 }
 
-                log.Warn("this member has run before under its id, and has lost that data; starting again to get a new id");
                 _empty = null;
             }
             catch (DataAppearedException)
@@ -91,6 +90,11 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     private async Task<Prepared> PrepareAsync(EtcdOptions given, BoundSockets sockets, CancellationToken cancellation)
     {
         given.Validate(log);
+        if (given.Join.IsUsed)
+        {
+            new SpareCopy(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
+        }
+
         _empty ??= given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectory.Inspect(unbound.DataDirectory, log);
@@ -139,7 +143,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             CheckStoredPeerUrls = stored => guard.Check(stored, options.PeerListenUrls),
         };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
-        await using var waiting = new WaitingPorts(listeners, tls.Clients, log);
+        await using var waiting = new WaitingPorts(listeners, sockets, tls.Clients, log);
         if (joiner is not null && !isInitialized)
         {
             await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
@@ -156,7 +160,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         {
             guard.Record();
             _chosen?.Write(options.DataDirectory, log);
-            await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, cancellation).ConfigureAwait(false);
+            Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
+            await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, seated, cancellation)
+                .ConfigureAwait(false);
             if (joiner is not null && WaitsForVote)
             {
                 await server.WaitUnlessStoppedAsync(joiner.Settled, cancellation).ConfigureAwait(false);
@@ -173,6 +179,8 @@ internal sealed class EtcdServerStarter(EtcdLog log)
                 throw;
             }
 
+            log.Warn(member.WasRemoved ? "this spare was removed before it voted; it has deleted its copy, and waits again"
+                : "this member has run before under its id, and has lost that data; starting again to get a new id");
             return null;
         }
     }

@@ -19,6 +19,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         ValidateAdvertisedHosts();
         ValidateDiscovery();
         ValidateJoin();
+        ValidatePlacement();
         ValidateTimes();
         ValidateClientUrlsAreAdvertised();
         ValidateCompaction();
@@ -105,6 +106,20 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
             "both --discovery-token and --discovery-endpoints must be set");
         Require(endpoints.Length == 0 || endpoints.Split(',').All(endpoint => endpoint.Trim().Length > 0),
             "--discovery-endpoints must not contain empty endpoints");
+    }
+
+    private void ValidatePlacement()
+    {
+        const int MaxZone = 63;
+        (long voters, TimeSpan patience) = (options.Join.Voters.Value, options.Join.ReplaceDeadAfter.Value);
+        Require(voters == 0 || options.Join.IsUsed, "--voters needs --join");
+        Require(voters == 0 || !options.Join.AsLearner.Value, "--join-as-learner and --voters exclude each other");
+        Require(patience == TimeSpan.Zero || voters >= 3,
+            "--replace-dead-after needs --voters=3 or more, because a smaller cluster has no quorum beside a dead voter");
+        Require(patience == TimeSpan.Zero || (patience >= TimeSpan.FromSeconds(5) && patience <= TimeSpan.FromDays(365)),
+            "--replace-dead-after must be between 5s and a year, and should be longer than a reboot");
+        Require(options.Clustering.Zone.Value.Trim() is { Length: <= MaxZone } zone && !zone.Any(char.IsControl),
+            $"--zone must be one line of at most {MaxZone} characters");
     }
 
     private void ValidateJoin()

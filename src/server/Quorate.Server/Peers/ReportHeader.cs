@@ -11,10 +11,11 @@ internal static class ReportHeader
     /// <summary>A reverse proxy between members may allow only 4 KiB for all headers of a response.</summary>
     private const int MaxBytes = 2048;
 
-    /// <summary>Leaves out the findings that do not fit, advice first.</summary>
+    /// <summary>Leaves out the spares, which each voter knows, and the findings that do not fit, advice first.</summary>
     public static string Format(ContactListResponse report)
     {
         report = report.Clone();
+        report.Spares.Clear();
         while (report.CalculateSize() > MaxBytes && report.Findings.MinBy(each => Concern.From(each).IsFault) is { } least)
         {
             report.Findings.Remove(least);

@@ -22,6 +22,8 @@ internal sealed class CallRecorder
         Load = new LoadMeter(member.Options.Time);
         Recent = new RecentCalls(member.Options.Time);
         member.ObserveExpiries(KeepExpiry);
+        member.ObserveChanges((method, text) =>
+            Keep(new FinishedCall(Caller.None, method, []) { Kinds = CallKinds.Admin, Subject = Subjects.Truncate(text) }, null));
     }
 
     public LoadMeter Load { get; }

@@ -2,6 +2,7 @@ using System.Globalization;
 using Grpc.Core;
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
@@ -16,6 +17,8 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
 {
     /// <summary>The longest delay of a message, in seconds. It is longer than any call timeout.</summary>
     public const double LongestDelay = 12;
+
+    public const string Offer = "offer";
 
     private const string Describe = "describe";
 
@@ -61,6 +64,9 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         site.GivenUp.Add(id);
         return ChangeAsync(endpoint, $"remove {id:x}", member => member.RemoveMemberAsync(id, CancellationToken.None));
     }
+
+    public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation) =>
+        CallAsync(endpoint, Offer, s_changeTimeout, machine => machine.Member!.TakeOfferAsync(offer));
 
     public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
         CallAsync(endpoint, Describe, s_timeout, machine => Task.FromResult(machine.Joiner!.Describe()));
@@ -120,7 +126,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
             try
             {
                 T answer = await serve(callee);
-                Trace("done");
+                Trace(answer is SpareOfferResponse decision ? $"{decision.Outcome} {decision.Reason}" : "done");
                 Answer(() => result.TrySetResult(answer));
             }
             catch (Exception error) when (error is EtcdException || callee.Incarnation != incarnation)

@@ -24,9 +24,8 @@ internal sealed class JoiningRun : IRun
     private readonly MembershipRules _rules;
     private readonly JoiningNemesis _nemesis;
     private readonly Operator _operator;
-    private readonly HashSet<string> _acknowledged = [];
+    private readonly Writes _writes;
     private readonly CancellationTokenSource _stop = new();
-    private bool _isWriting = true;
 
     /// <summary>The thread pool must be limited to one thread, and this constructor must run on that thread.</summary>
     /// <param name="lines">The writer for the trace of the simulation; null turns tracing off.</param>
@@ -36,6 +35,7 @@ internal sealed class JoiningRun : IRun
         _site = new Site(World);
         World.Write($"seed {seed}", _site.ToString());
         _rules = new MembershipRules(_site);
+        _writes = new Writes(_site);
         _nemesis = new JoiningNemesis(_site, _rules);
         _operator = new Operator(_site, _rules, _nemesis);
     }
@@ -43,7 +43,7 @@ internal sealed class JoiningRun : IRun
     public World World { get; }
 
     public IEnumerable<(string What, int Count)> Counts =>
-        [("writes", _acknowledged.Count), .. _site.Counts.Select(pair => (pair.Key, pair.Value))];
+        [("writes", _writes.Acknowledged.Count), .. _site.Counts.Select(pair => (pair.Key, pair.Value))];
 
     private IEnumerable<Machine> Staying => _site.Staying;
 
@@ -53,7 +53,7 @@ internal sealed class JoiningRun : IRun
         World.Begin("operator", () => _operator.RunAsync(_stop.Token));
         for (int writer = 0; writer < Writers; writer++)
         {
-            World.Begin("writer", () => WriteAsync($"writer{writer}", World.NewRandom()));
+            _writes.Begin($"writer{writer}");
         }
 
         await AwaitAsync(() => _nemesis.HasEnded ? null : new Finding("no cluster is founded", ""));
@@ -63,10 +63,11 @@ internal sealed class JoiningRun : IRun
             return;
         }
 
-        int before = _acknowledged.Count;
-        await AwaitAsync(() => _acknowledged.Count > before ? null : new Finding("a write stays impossible", ""));
-        _isWriting = false;
-        await AwaitAsync(() => FindUnfinished() ?? Staying.Select(FindLostWrite).FirstOrDefault(finding => finding is not null));
+        int before = _writes.Acknowledged.Count;
+        await AwaitAsync(() => _writes.Acknowledged.Count > before ? null : new Finding("a write stays impossible", ""));
+        _writes.Stop();
+        await AwaitAsync(() => FindUnfinished()
+            ?? Staying.Select(_writes.FindLost).FirstOrDefault(finding => finding is not null));
         await CheckVerdictAsync();
     }
 
@@ -139,9 +140,8 @@ internal sealed class JoiningRun : IRun
 
         _site.Count("verdicts put to the test");
         Array.ForEach(voters[..verdict.FailureTolerance], voter => voter.Retire());
-        _isWriting = true;
-        World.Begin("writer", () => WriteAsync("last", random));
-        await AwaitAsync(() => _acknowledged.Any(key => key.StartsWith("last", StringComparison.Ordinal)) ? null
+        _writes.Begin("last");
+        await AwaitAsync(() => _writes.Acknowledged.Any(key => key.StartsWith("last", StringComparison.Ordinal)) ? null
             : new Finding("the verdict promises too much", verdict.Summary));
     }
 
@@ -168,42 +168,6 @@ internal sealed class JoiningRun : IRun
             && member.Cluster.Sorted.Any(peer => !peer.IsLearner && _rules.Voters.Contains(peer.Id))) is { } running
             ? new Finding("after the faults, a removed member keeps running", $"{running}")
             : null;
-    }
-
-    private Finding? FindLostWrite(Machine machine)
-    {
-        var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        using Mvcc.RangeResult state = machine.Member!.Keyspace.Range(all);
-        return _acknowledged.Except(state.ToResponse().Kvs.Select(pair => pair.Key.ToStringUtf8())).FirstOrDefault() is { } key
-            ? new Finding("an acknowledged write is lost", $"{machine.Name} lacks {key}")
-            : null;
-    }
-
-    /// <summary>
-    /// Writes new keys through any member that serves clients, including one that does not yet know that it was removed.
-    /// </summary>
-    private async Task WriteAsync(string name, Random random)
-    {
-        var caller = new Caller(_site.Cluster, random);
-        double longestPause = random.Pick(0.4, 1, 3);
-        for (int number = 0; _isWriting; number++)
-        {
-            string key = $"{name}/{number}";
-            try
-            {
-                if (caller.Pick() is IMember { IsLearner: false } member)
-                {
-                    await caller.Propose<PutResponse>(member, new() { Put = new() { Key = ByteString.CopyFromUtf8(key) } });
-                    _acknowledged.Add(key);
-                }
-            }
-            catch (Exception error) when (Caller.IsExpected(error))
-            {
-                // The write may or may not have taken effect.
-            }
-
-            await World.SleepAsync(random.Seconds(0, longestPause));
-        }
     }
 
     /// <summary>

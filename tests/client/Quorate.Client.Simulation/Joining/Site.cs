@@ -54,7 +54,10 @@ internal sealed class Site
     /// Whether the value of --join is <see cref="CommonUrl"/>. If false, --join lists the hosts that are in use when the process
     /// starts.
     /// </summary>
-    public bool UsesCommonUrl { get; }
+    public bool UsesCommonUrl { get; init; }
+
+    /// <summary>The value of --voters on all hosts; 0 for a run without spares.</summary>
+    public int Voters { get; init; }
 
     /// <summary>The hosts that have been added to the simulation and have not been shut down permanently.</summary>
     public IReadOnlyList<Machine> Hosts => [.. _names.Keys.Where(machine => !machine.IsGone)];
@@ -100,7 +103,9 @@ internal sealed class Site
         string[] urls = UsesCommonUrl ? [CommonUrl] : [.. Hosts.Select(host => host.ClientUrl)];
         _lists[machine] = Hosts;
         var network = new JoinNetwork(this, machine, new Random(_random.Next()));
-        return new Joiner(new JoinSettings(urls), options with { Name = _names[machine] }, network) { SpentId = spentId };
+        var settings = new JoinSettings(urls) { Voters = Voters, ReplaceDeadAfter = SpareRun.Patience };
+        string zone = Voters > 0 && Founders.Count == 3 ? $"zone{machine.Number % 3}" : "";
+        return new Joiner(settings, options with { Name = _names[machine], Zone = zone }, network) { SpentId = spentId };
     });
 
     /// <summary>

@@ -36,10 +36,10 @@ internal sealed record BedClient(string Name, bool IsOurs, RunningProgram? Write
         Library(host, cluster, "library-through-haproxy", BedCluster.Balancer),
     ];
 
-    private static async Task<BedClient> EtcdctlAsync(BedHost host, string name, string[] etcdctl)
+    public static async Task<BedClient> EtcdctlAsync(BedHost host, string name, string[] etcdctl, string ttl = LockSeconds)
     {
         const string Writes = """for n in $(seq 1000); do "$@" put $0/$n value && echo acknowledged $0/$n; sleep 1; done""";
-        RunningProgram holder = host.Start([.. etcdctl, "lock", $"--ttl={LockSeconds}", $"/locks/{name}"]);
+        RunningProgram holder = host.Start([.. etcdctl, "lock", $"--ttl={ttl}", $"/locks/{name}"]);
         await holder.PrintedAsync($"/locks/{name}/");
         RunningProgram watcher = host.Start([.. etcdctl, "watch", "--prefix", "--rev=1", "/keys/"]);
         RunningProgram writer = host.Start(["sh", "-c", Writes, $"/keys/{name}", .. etcdctl]);

@@ -37,9 +37,11 @@ internal sealed class TestBed : IAsyncDisposable
 
     /// <param name="number">The last part of the host's addresses, from 2 to 254.</param>
     /// <param name="isServer">Whether the host is for a member: it has 512 MiB, and is behind <see cref="ServiceName"/>.</param>
-    public async Task<BedHost> AddHostAsync(string name, int number, bool isServer = false)
+    /// <param name="delay">The time that a packet needs between the host and the switch.</param>
+    public async Task<BedHost> AddHostAsync(string name, int number, bool isServer = false, TimeSpan delay = default)
     {
         Host link = await _network.AddHostAsync(BedHost.IPv4Of(number));
+        await (delay > TimeSpan.Zero ? _network.DelayAsync(link, delay) : Task.CompletedTask);
         var host = new BedHost(name, number, link.NetworkNamespace!, Path.Combine(Folder, name), isServer);
         _hosts.Add(host);
         await host.ShellAsync($"ip address add {host.IPv6}/64 dev eth0 nodad");
@@ -59,6 +61,15 @@ internal sealed class TestBed : IAsyncDisposable
             """);
         await PublishAsync();
         await host.ShellAsync(removal);
+    }
+
+    /// <summary>Turns a host off for good, without a word to its peers, and takes it out of DNS.</summary>
+    public async Task DestroyAsync(BedHost host)
+    {
+        await host.ShellAsync("ip link set eth0 down");
+        _hosts.Remove(host);
+        await host.DisposeAsync();
+        await PublishAsync();
     }
 
     /// <summary>Adds DNS records, given as flags of dnsmasq(8).</summary>

@@ -1,3 +1,5 @@
+using System.Globalization;
+
 namespace Quorate.EndToEnd.Tests.Processes;
 
 /// <summary>
@@ -12,6 +14,7 @@ public sealed class NamespaceNetwork : IAsyncDisposable
 
     private readonly string _name = $"q{Environment.ProcessId}x{Interlocked.Increment(ref s_count)}";
     private readonly List<string> _namespaces = [];
+    private readonly List<RunningProgram> _delayLines = [];
 
     /// <summary>The network namespace that acts as the switch. etcdctl runs in it, because it reaches every host.</summary>
     public string Switch => $"{_name}s";
@@ -23,7 +26,9 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     {
         var network = new NamespaceNetwork();
         await network.AddNamespaceAsync(network.Switch);
-        await IpAsync("-n", network.Switch, "link", "add", "br0", "type", "bridge");
+
+        // Without an address of its own, a bridge takes that of a new port, and the hosts lose it for a while.
+        await IpAsync("-n", network.Switch, "link", "add", "br0", "address", "02:00:00:00:00:01", "type", "bridge");
         await IpAsync("-n", network.Switch, "addr", "add", $"{SwitchAddress}/24", "dev", "br0");
         await IpAsync("-n", network.Switch, "link", "set", "br0", "up");
         return network;
@@ -47,8 +52,22 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
+    /// <summary>Delays all packets between a host and the switch, in each direction. It needs Python.</summary>
+    public async Task DelayAsync(Host host, TimeSpan delay)
+    {
+        string port = $"p{_namespaces.IndexOf(host.NetworkNamespace!)}";
+        _delayLines.Add(RunningProgram.Start("/usr/bin/python3", [$"{AppContext.BaseDirectory}/Hosts/delay_line.py",
+            $"{port}near", $"{port}far", delay.TotalMilliseconds.ToString(CultureInfo.InvariantCulture)], Switch));
+        await _delayLines[^1].PrintedAsync("ready");
+        await IpAsync("-n", Switch, "link", "add", $"{port}br", "up", "type", "bridge");
+        await IpAsync("-n", Switch, "link", "set", port, "master", $"{port}br");
+        await IpAsync("-n", Switch, "link", "set", $"{port}near", "master", $"{port}br", "up");
+        await IpAsync("-n", Switch, "link", "set", $"{port}far", "master", "br0", "up");
+    }
+
     public async ValueTask DisposeAsync()
     {
+        await Task.WhenAll(_delayLines.Select(line => line.DisposeAsync().AsTask()));
         foreach (string name in Enumerable.Reverse(_namespaces))
         {
             await Command.RunAsync("ip", ["netns", "delete", name]);

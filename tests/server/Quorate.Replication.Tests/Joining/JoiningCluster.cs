@@ -1,7 +1,9 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Tests.Members;
+using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Replication.Tests.Joining;
@@ -101,6 +103,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
         public Task RemoveAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation) =>
             ChangeAsync("remove", Reach(endpoint).RemoveMemberAsync(id, cancellation));
+
+        public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer,
+            CancellationToken cancellation) => ((IMember)Reach(endpoint)).TakeOfferAsync(offer);
 
         public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation)
         {

@@ -123,7 +123,7 @@ public sealed partial class Machine
     /// </summary>
     private bool RestartIfSpent(Member failed)
     {
-        if (failed.IsReady)
+        if (failed.IsReady && !failed.WasRemoved)
         {
             return false;
         }

@@ -410,6 +410,11 @@ public sealed partial class Machine
             Truth.Expect(member.WasRemoved || isOutdated, $"machine {Number} stopped by itself");
             Truth.Expect(_cluster.Invariants.WasRemoved(member.Id), $"machine {Number} has left, but nobody removed it");
             _cluster.Trace.Mark(Number, "was removed from the cluster");
+            if (UsesJoin && RestartIfSpent(member))
+            {
+                return;
+            }
+
             IsGone = !UsesJoin;
             End();
             Left?.Invoke();

@@ -362,8 +362,12 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
             {
                 Lineage = Lineage,
-                Report = own is { IsReady: true, LeaderId: not 0 } ? null
-                : new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
+                Report = own switch
+                {
+                    { Options.CanBeSpare: true } => ((IMember)own).Report,
+                    { IsReady: true, LeaderId: not 0 } => null,
+                    _ => new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
+                },
                 StandingOfAsker = standing,
                 RunsGo = machine.Number % 2 == 0,
             };

@@ -1,11 +1,15 @@
 using Grpc.Core;
+using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
+using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Api.Services;
 
 /// <summary>Tells clients which peers this member hears from. A client alone cannot tell a dead member from a firewall.</summary>
 internal sealed class ContactService(ServiceContext services) : Contacts.ContactsBase
 {
+    private const int MaxSpareBytes = 4096;
+
     public override async Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
     {
         services.CheckCall(context, learnerMay: true);
@@ -21,5 +25,19 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
         }
 
         return response;
+    }
+
+    public override async Task<SpareOfferResponse> SpareOffer(SpareOfferRequest request, ServerCallContext context)
+    {
+        services.CheckCall(context);
+        await services.CheckAdminAsync(context).ConfigureAwait(false);
+        if (request.Spare is not { PeerUrls.Count: > 0, ReplaceDeadAfterMs: <= int.MaxValue * 1000L } spare
+            || spare.CalculateSize() > MaxSpareBytes || spare.PeerUrls.Any(url => EtcdUrl.GetValidationError(url) is not null))
+        {
+            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the description of the spare is invalid");
+        }
+
+        return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
+            : await services.Member.TakeOfferAsync(request).ConfigureAwait(false);
     }
 }

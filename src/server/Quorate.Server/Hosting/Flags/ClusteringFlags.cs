@@ -32,6 +32,12 @@ internal sealed class ClusteringFlags(FlagReader flags)
     public Flag<bool> PreVote { get; } = flags.Boolean("pre-vote", "true",
         "Use Raft's pre-vote phase, which keeps a member that rejoins the cluster from forcing a new election.");
 
+    public Flag<long> LeaderPriority { get; } = flags.Integer("leader-priority", "0",
+        "The leader hands over to a voter with a higher priority that has been healthy for a minute. Only Quorate has it.");
+
+    public Flag<string> Zone { get; } = flags.Text("zone", "",
+        "The failure domain of this member, for 'etcdctl member status' and the choice of a spare. Only Quorate has it.");
+
     public Flag<string> AutoCompactionRetention { get; } = flags.Text("auto-compaction-retention", "0",
         "How much revision history automatic compaction keeps: a duration or a number of hours in 'periodic' mode, a number of "
         + "revisions in 'revision' mode. 0 disables automatic compaction.");

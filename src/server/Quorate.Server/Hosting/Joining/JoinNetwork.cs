@@ -5,6 +5,7 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Membership;
@@ -166,6 +167,10 @@ internal sealed class JoinNetwork : IJoinNetwork
         CallAsync(endpoint, (cluster, options) => cluster.MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options),
             s_changeTimeout, cancellation);
 
+    public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation) =>
+        InvokeAsync(endpoint, (calls, options) => new Contacts.ContactsClient(calls).SpareOfferAsync(offer, options),
+            s_changeTimeout, cancellation);
+
     public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
         await TryDescribeAsync(endpoint, s_timeout, cancellation).ConfigureAwait(false)
         ?? throw new EtcdException(StatusCode.Unavailable, "it is not a member that has --join and no data");
@@ -216,7 +221,8 @@ internal sealed class JoinNetwork : IJoinNetwork
                 };
             }
 
-            return refusal.Code == StatusCode.Unimplemented ? new NotServedException("it serves no gRPC") : refusal;
+            return refusal.Code == StatusCode.Unimplemented ? new NotServedException("it serves no gRPC", refusal.Code)
+                : refusal;
         }
 
         if (error.InnerException is RpcException { Status.DebugException: NoConnectionException { Refusal: { } alert } })
@@ -298,5 +304,6 @@ internal sealed class JoinNetwork : IJoinNetwork
     }
 
     /// <summary>The endpoint has accepted the connection, but not the TLS handshake or the protocol.</summary>
-    private sealed class NotServedException(string message) : EtcdException(StatusCode.Unavailable, message);
+    private sealed class NotServedException(string message, StatusCode code = StatusCode.Unavailable)
+        : EtcdException(code, message);
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
@@ -17,25 +18,49 @@ namespace Quorate.Server.Hosting.Joining;
 /// Answers on the ports for clients and metrics until a member that has --join and no data can serve them: it is alive, it is not
 /// ready, and it can be asked to found a cluster. It speaks no HTTP/2, so gRPC clients choose another member.
 /// </summary>
-internal sealed class WaitingPorts(HttpListeners listeners, TlsFiles tls, EtcdLog log) : IAsyncDisposable
+internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets, TlsFiles tls, EtcdLog log) : IAsyncDisposable
 {
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(200);
 
     private WebApplication? _clients;
     private WebApplication? _metrics;
+    private EtcdUrl[] _unbound = [];
 
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
         var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
-        _clients = await listeners.StartAsync(clientUrls, ListenerKind.Interim, gate, application => application.Run(context =>
-            context.Request.Path == WaitingMember.Path ? AnswerFoundingAsync(context, joiner) : AnswerProbeAsync(context)))
-            .ConfigureAwait(false);
+        EtcdUrl[] outward = [.. clientUrls.Where(url =>
+            BoundSockets.PlaceOf(url) is IPEndPoint place && !IPAddress.IsLoopback(place.Address))];
+        await ServeClientsAsync().ConfigureAwait(false);
+
+        // Go's client takes the first address of a name that accepts its connection, and would stay at a spare.
+        joiner.StandBy = async isSpare =>
+        {
+            if (_unbound.Length != (isSpare ? outward.Length : 0))
+            {
+                await CloseAsync(Interlocked.Exchange(ref _clients, null)).ConfigureAwait(false);
+                Unbind(isSpare ? outward : []);
+                await ServeClientsAsync().ConfigureAwait(false);
+            }
+        };
         if (metricsUrls.Count > 0)
         {
             _metrics = await listeners
                 .StartAsync(metricsUrls, ListenerKind.Interim, gate, application => application.Run(AnswerProbeAsync))
                 .ConfigureAwait(false);
         }
+
+        async Task ServeClientsAsync() => _clients = clientUrls.Except(_unbound).ToArray() is not [_, ..] urls ? null
+            : await listeners.StartAsync(urls, ListenerKind.Interim, gate, application => application.Run(context =>
+                context.Request.Path == WaitingMember.Path ? AnswerFoundingAsync(context, joiner) : AnswerProbeAsync(context)))
+                .ConfigureAwait(false);
+    }
+
+    /// <summary>Leaves all ports to the member, bound again if it was a spare.</summary>
+    public async Task HandOverAsync()
+    {
+        await DisposeAsync().ConfigureAwait(false);
+        Unbind([]);
     }
 
     public Task CloseMetricsAsync() => CloseAsync(Interlocked.Exchange(ref _metrics, null));
@@ -45,6 +70,16 @@ internal sealed class WaitingPorts(HttpListeners listeners, TlsFiles tls, EtcdLo
     {
         await CloseMetricsAsync().ConfigureAwait(false);
         await CloseAsync(Interlocked.Exchange(ref _clients, null)).ConfigureAwait(false);
+    }
+
+    /// <summary>Makes these ports refuse connections, and no others.</summary>
+    private void Unbind(EtcdUrl[] urls)
+    {
+        sockets.Bind(_unbound);
+        foreach (EndPoint place in (_unbound = urls).Select(BoundSockets.PlaceOf).Distinct())
+        {
+            sockets.Detach(place).Dispose();
+        }
     }
 
     private static async Task CloseAsync(WebApplication? application)

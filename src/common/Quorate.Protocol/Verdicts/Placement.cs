@@ -1,0 +1,77 @@
+namespace Quorate.Protocol.Verdicts;
+
+/// <summary>The zones, priorities, spares and automatic changes of a cluster, from the reports of its members.</summary>
+internal sealed class Placement(ClusterVerdict cluster)
+{
+    private const int MaxChanges = 6;
+
+    /// <summary>A report may still list a spare that has just become a member.</summary>
+    public Spare[] Spares =>
+    [
+        .. cluster.Members.SelectMany(member => member.Spares).DistinctBy(spare => spare.PeerUrls.FirstOrDefault())
+            .Where(spare => !cluster.Members.Any(member => member.PeerUrls.Intersect(spare.PeerUrls).Any()))
+            .OrderBy(spare => spare.Name, StringComparer.Ordinal),
+    ];
+
+    /// <summary>The latest ones, oldest first.</summary>
+    public AutomaticChange[] Changes =>
+        [.. cluster.Members.SelectMany(member => member.Changes).OrderByDescending(change => change.AgeMs).TakeLast(MaxChanges)];
+
+    /// <summary>The zones whose loss would cost the quorum; null unless each voter that is up has a zone.</summary>
+    public string[]? CriticalZones => cluster.FailureTolerance < 0 || VotersUp.Any(voter => voter.Zone.Length == 0) ? null
+        : [.. VotersUp.GroupBy(voter => voter.Zone).Where(zone => cluster.VotersUp - zone.Count() < cluster.Quorum)
+            .Select(zone => zone.Key).Order(StringComparer.Ordinal)];
+
+    private IEnumerable<MemberObservation> VotersUp =>
+        cluster.Members.Where(member => member is { IsLearner: false, IsUp: true });
+
+    /// <summary>Writes a time as flags take it, rounded up to seconds.</summary>
+    public static string Text(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds) switch
+    {
+        < 60 and var seconds => $"{seconds}s",
+        < 3600 and var seconds => $"{seconds / 60}m{seconds % 60}s",
+        var seconds => $"{seconds / 3600}h{seconds / 60 % 60}m",
+    };
+
+    /// <summary>Returns sentences for people; none for a cluster that uses none of this.</summary>
+    public IEnumerable<string> Describe() => Sentences().Select(Printable);
+
+    /// <summary>While a voter is down, the spread is not what needs attention.</summary>
+    public Concern? FindConcern() => CriticalZones is [_, ..] zones && cluster.VotersUp == cluster.Voters && cluster.Voters > 2
+        ? new Concern(ConcernKind.ZoneCritical, 0, Printable($"Too many voters are in zone {string.Join(" and ", zones)}. "
+            + "Spread them over at least three zones, by replacing one at a time"))
+        : null;
+
+    private static string Printable(string text) => string.Concat(text.Where(letter => !char.IsControl(letter)));
+
+    private IEnumerable<string> Sentences()
+    {
+        if (cluster.Members.Where(member => member.Zone.Length > 0).GroupBy(member => member.Zone, member => member.Label)
+            .OrderBy(zone => zone.Key, StringComparer.Ordinal).ToArray() is [_, ..] zones)
+        {
+            yield return $"Zones: {string.Join(", ", zones.Select(zone => $"{zone.Key} ({string.Join(", ", zone)})"))}."
+                + CriticalZones switch
+                {
+                    null => cluster.FailureTolerance < 0 ? "" : " Not all voters report a zone.",
+                    [] => " The cluster survives the loss of any one zone.",
+                    var critical => $" The cluster does not survive the loss of zone {string.Join(" or ", critical)}.",
+                };
+        }
+
+        if (cluster.Members.Where(member => member.LeaderPriority != 0).ToArray() is [_, ..] ranked)
+        {
+            yield return $"Leader priorities: {string.Join(", ", ranked.Select(each => $"{each.Label} {each.LeaderPriority}"))}.";
+        }
+
+        if (Spares is [_, ..] spares)
+        {
+            IEnumerable<string> names = spares.Select(each => each.Zone.Length > 0 ? $"{each.Name} ({each.Zone})" : each.Name);
+            yield return $"Spares: {string.Join(", ", names)}.";
+        }
+
+        foreach (AutomaticChange change in Changes)
+        {
+            yield return $"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}.";
+        }
+    }
+}

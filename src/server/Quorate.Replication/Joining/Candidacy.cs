@@ -1,0 +1,86 @@
+using Grpc.Core;
+using Quorate.Protocol.Verdicts;
+using Quorate.Server.Replication;
+using Decision = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Offers a member with --voters to its cluster, first without data and then as a learner. The leader decides, because only it
+/// can tell that nothing has changed between a check and a change. The other voters just list the spare.
+/// </summary>
+internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJoinNetwork network)
+{
+    /// <summary>A learner without a place stays this long, because an operator may have added it, and promote it.</summary>
+    private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(15);
+
+    private long? _needlessSince;
+
+    /// <summary>
+    /// Returns true if the leader has taken a step. Returns false if it knows no spares and a voter is missing, so that the
+    /// caller joins in the ordinary way. Otherwise it throws a <see cref="WaitException"/>.
+    /// </summary>
+    /// <param name="answers">The members that have responded at the URLs of --join.</param>
+    /// <param name="learner">The id of this member; 0 if it has none.</param>
+    public async Task<bool> OfferAsync(MemberListing listing, List<MemberListing> answers, ulong learner,
+        CancellationToken cancellation)
+    {
+        var offer = new SpareOfferRequest
+        {
+            Spare = new Spare
+            {
+                Name = options.Name,
+                Zone = options.Zone,
+                PeerUrls = { options.PeerUrls },
+                ClientUrls = { options.ClientUrls },
+                Voters = settings.Voters,
+                ReplaceDeadAfterMs = (long)settings.ReplaceDeadAfter.TotalMilliseconds,
+            },
+            ClusterId = listing.ClusterId,
+            LearnerId = learner,
+            Withdraws = learner != 0 && _needlessSince is { } since && options.Time.GetElapsedTime(since) >= s_grace,
+        };
+        SpareOfferResponse? decision = await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
+        if (decision is null && listing.Members.Count(member => !member.IsLearner) < settings.Voters)
+        {
+            return false;
+        }
+
+        bool isNeedless = decision is null or { Outcome: Decision.NoPlace };
+        _needlessSince = isNeedless ? _needlessSince ?? options.Time.GetTimestamp() : _needlessSince;
+        return decision switch
+        {
+            { Outcome: Decision.Changed } => true,
+            null => throw WaitException.AsSpare("the leader runs Go etcd or Quorate before 0.5.0, which replace no dead voter"),
+            _ => throw (isNeedless ? WaitException.AsSpare(decision.Reason)
+                : new WaitException("waiting for the leader to give this member a place", decision.Reason)),
+        };
+    }
+
+    /// <summary>Returns the leader's response; null if that seems to be a member that knows no spares.</summary>
+    private async Task<SpareOfferResponse?> AskVotersAsync(SpareOfferRequest offer, MemberListing listing,
+        List<MemberListing> answers, CancellationToken cancellation)
+    {
+        // Behind a load balancer, the endpoint at which a member has responded may lead to another one.
+        List<Task<Outcome<SpareOfferResponse>>> asked = [.. listing.Members.Where(member => !member.IsLearner)
+            .SelectMany(voter => answers.Find(answer => answer.MemberId == voter.Id) is { } answer ? [answer.Endpoint]
+                : voter.ClientUrls.Select(url => new JoinEndpoint(url)))
+            .Select(endpoint =>
+                Outcome<SpareOfferResponse>.OfAsync(endpoint, at => network.OfferAsync(at, offer, cancellation)))];
+        List<Outcome<SpareOfferResponse>> failures = [];
+        while (asked.Count > 0)
+        {
+            Outcome<SpareOfferResponse> outcome = await asked.TakeFirstAsync().ConfigureAwait(false);
+            if (outcome.Answer is { Outcome: not Decision.NotLeader } decision)
+            {
+                return decision;
+            }
+
+            failures.AddRange(outcome.Answer is null ? [outcome] : []);
+        }
+
+        return failures.Exists(each => each.Error!.Code == StatusCode.Unimplemented) ? null
+            : throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for the leader to respond at its client URL",
+                string.Join("; ", failures.Select(each => $"{each}").DefaultIfEmpty("no voter leads")));
+    }
+}

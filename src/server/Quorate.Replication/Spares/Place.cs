@@ -1,0 +1,12 @@
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Spares;
+
+/// <summary>Whether the cluster has a place for a spare now.</summary>
+/// <param name="Reason">Why it has or has not, as a clause.</param>
+/// <param name="Silent">The voter whose place it is, or would be; null for a vacancy, and if all voters are there.</param>
+internal sealed record Place(bool IsFree, string Reason, ClusterMember? Silent = null)
+{
+    /// <summary>The time until the silent voter may be replaced; null if waiting does not lead to that.</summary>
+    public TimeSpan? Remaining { get; init; }
+}

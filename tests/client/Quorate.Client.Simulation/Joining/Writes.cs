@@ -1,0 +1,60 @@
+using Google.Protobuf;
+using Quorate.Client.Simulation.Core;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+using Quorate.Simulation.Clients;
+using Quorate.Simulation.Cluster;
+
+namespace Quorate.Client.Simulation.Joining;
+
+/// <summary>Writes new keys at random members, and remembers those that were acknowledged.</summary>
+internal sealed class Writes(Site site)
+{
+    private bool _isWriting;
+
+    public HashSet<string> Acknowledged { get; } = [];
+
+    public void Begin(string name)
+    {
+        _isWriting = true;
+        site.World.Begin("writer", () => WriteAsync(name, site.World.NewRandom()));
+    }
+
+    public void Stop() => _isWriting = false;
+
+    public Finding? FindLost(Machine machine)
+    {
+        var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
+        using Mvcc.RangeResult state = machine.Member!.Keyspace.Range(all);
+        return Acknowledged.Except(state.ToResponse().Kvs.Select(pair => pair.Key.ToStringUtf8())).FirstOrDefault() is { } key
+            ? new Finding("an acknowledged write is lost", $"{machine.Name} lacks {key}")
+            : null;
+    }
+
+    /// <summary>
+    /// Writes new keys through any member that serves clients, including one that does not yet know that it was removed.
+    /// </summary>
+    private async Task WriteAsync(string name, Random random)
+    {
+        var caller = new Caller(site.Cluster, random);
+        double longestPause = random.Pick(0.4, 1, 3);
+        for (int number = 0; _isWriting; number++)
+        {
+            string key = $"{name}/{number}";
+            try
+            {
+                if (caller.Pick() is IMember { IsLearner: false } member)
+                {
+                    await caller.Propose<PutResponse>(member, new() { Put = new() { Key = ByteString.CopyFromUtf8(key) } });
+                    Acknowledged.Add(key);
+                }
+            }
+            catch (Exception error) when (Caller.IsExpected(error))
+            {
+                // The write may or may not have taken effect.
+            }
+
+            await site.World.SleepAsync(random.Seconds(0, longestPause));
+        }
+    }
+}
