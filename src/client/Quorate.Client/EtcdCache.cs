@@ -46,14 +46,15 @@ public class EtcdCache : IAsyncDisposable
         _following = FollowAsync();
     }
 
-    /// <summary>The latest known state. It is slightly behind the cluster, or of any age unless <see cref="IsCurrent"/>.</summary>
+    /// <summary>The latest known state: slightly behind, or of any age unless <see cref="IsCurrent"/>.</summary>
     public virtual CacheView Current => _current ?? throw Mocking.NotOverridden(this);
 
     /// <summary>
     /// Whether the cache follows the cluster. It is false from the moment at which the client notices an outage or a refusal
     /// until the cache has read its range again, and after disposal.
     /// </summary>
-    public virtual bool IsCurrent => Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
+    public virtual bool IsCurrent =>
+        !Client.Connection.Endpoints.IsDisposed && Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
 
     private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
 

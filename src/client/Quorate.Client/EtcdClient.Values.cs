@@ -54,7 +54,7 @@ public partial class EtcdClient
     /// Reads the versions of a key, the newest first, with one call for each. It ends with the creation of the key, whose
     /// <see cref="EtcdPair.Version"/> is 1, or with the oldest version that is not compacted.
     /// </summary>
-    /// <param name="revision">The revision to begin at; 0 for the current one. A deleted key needs one before its deletion.</param>
+    /// <param name="revision">The revision to begin at; 0 for the current one. A deleted key needs an earlier one.</param>
     /// <exception cref="EtcdCompactedException"><paramref name="revision"/> is compacted.</exception>
     public virtual async IAsyncEnumerable<EtcdPair> ReadHistoryAsync(EtcdBytes key, long revision = 0,
         [EnumeratorCancellation] CancellationToken cancellation = default)

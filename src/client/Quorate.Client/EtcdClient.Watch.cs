@@ -87,7 +87,7 @@ public partial class EtcdClient
     {
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
-            Lane = follows ? WatchLane.Locks : WatchLane.Watches,
+            Lane = follows ? WatchLane.Locks : WatchLane.Of(options),
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchContinuity(this, range),
             EndsAfterInterruption = follows,

@@ -23,7 +23,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         (Present, _withProgress) = (present, options.WithProgress);
         _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token)
         {
-            Lane = WatchLane.Watches,
+            Lane = WatchLane.Of(options),
             Continuity = new WatchContinuity(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,

@@ -79,7 +79,7 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool NeverResumes { get; init; }
 
-    /// <summary>Called before the watch resumes: with the refusal if members have no room for it, and otherwise with null.</summary>
+    /// <summary>Called before the watch resumes: with the refusal if members have no room for it, or else null.</summary>
     public Action<EtcdException?>? Interrupted { get; init; }
 
     /// <summary>Whether a stream has failed since the reader was created.</summary>
@@ -192,6 +192,7 @@ internal sealed class WatchReader : IDisposable
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
+        lane = lane is not null && route.Connection.ChoosesWatchIds ? WatchLane.CreatePrivate() : lane;
         _subscription = lane is null ? null : new WatchSubscription(_client.Watches, route, lane, _failures);
         CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 
@@ -246,8 +247,8 @@ internal sealed class WatchReader : IDisposable
             return await TryContinueAsync(response).ConfigureAwait(false) ? null : response;
         }
 
-        bool isBroken = response.Created && ((EndsAfterInterruption && WasInterrupted)
-            || (Continuity is not null && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
+        bool isBroken = response.Created && ((EndsAfterInterruption && WasInterrupted) || (Continuity is not null
+            && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
 
         // A report without a revision comes from the shared stream, and not from the member.
         if (response.Header.Revision > 0)

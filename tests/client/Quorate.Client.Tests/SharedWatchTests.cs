@@ -55,6 +55,24 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
+    public async Task No_stream_gets_as_many_bytes_of_requests_as_nginx_allows()
+    {
+        await using var client = new EtcdClient(Counted);
+        await Task.WhenAll(Enumerable.Range(0, 12).Select(_ => client.StartWatchAsync(new string('k', 100_000))));
+        Assert.Equal(4, _streams.Count);
+    }
+
+    [Fact]
+    public async Task Many_unread_watches_are_cancelled_before_each_has_filled_its_buffer()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 10_000 });
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
+        await Etcd.PutAsync("k", new byte[2000]);
+        await Etcd.PutAsync("k", new byte[2000]);
+        await Eventually.HoldsAsync(() => Server.WatcherCount < 100);
+    }
+
+    [Fact]
     public async Task An_event_above_MaxReceiveBytes_ends_only_its_own_watch()
     {
         await using var client = new EtcdClient(Counted with { MaxReceiveBytes = 1000 });

@@ -47,26 +47,18 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_proxy_that_chooses_its_own_ids_gets_one_create_request_at_a_time_and_one_progress_request()
+    public async Task A_proxy_that_chooses_its_own_ids_gets_a_stream_for_each_watch_and_no_progress_request()
     {
-        (DrivenWatches.Stream stream, EtcdWatch first) = await OpenAsync(id: 0);
-        _time.Advance(s_check);
-        Assert.NotNull((await stream.ReceiveAsync()).ProgressRequest);
+        Task<EtcdWatch> first = StartAsync("first");
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await stream.ReceiveAsync();
+        Task<EtcdWatch> second = StartAsync("second");
+        await stream.ConfirmAsync(0, 10);
+        await (await _watches.NextAsync()).AcceptAsync(11);
+        Assert.Equal((10, 11), ((await first).Revision, (await second).Revision));
+
         _time.Advance(s_check);
         Assert.Equal(long.MaxValue, (await stream.ReceiveAsync()).CancelRequest?.WatchId);
-
-        Task<EtcdWatch> second = StartAsync("second");
-        await stream.ReceiveAsync();
-        Task<EtcdWatch> third = StartAsync("third");
-        await first.DisposeAsync();
-        Assert.Equal(0, (await stream.ReceiveAsync()).CancelRequest?.WatchId);
-
-        await stream.ConfirmAsync(1, 10);
-        Assert.Equal("third", (await stream.ReceiveAsync()).CreateRequest.Key.ToStringUtf8());
-        await stream.ConfirmAsync(2, 10);
-        await stream.PutAsync(2, "third", 11);
-        await stream.PutAsync(1, "second", 12);
-        Assert.Equal((12, 11), ((await (await second).FirstAsync()).Revision, (await (await third).FirstAsync()).Revision));
     }
 
     /// <summary>The member reports the revisions 20 and 40. The watch that is examined has got nothing after 10.</summary>
@@ -77,7 +69,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task An_idle_watch_resumes_after_a_report_unless_that_overtook_an_event_or_predates_the_watch(
         bool startsAfterReport, long otherEvent, long resumesAt)
     {
-        (DrivenWatches.Stream stream, EtcdWatch other) = await OpenAsync();
+        (DrivenWatches.Stream stream, EtcdWatch other) = await OpenAsync(revision: 10);
         Task<EtcdWatch> idle = StartAsync("idle", revision: 11);
         long id = (await stream.ReceiveAsync()).CreateRequest.WatchId;
         await (startsAfterReport ? Task.CompletedTask : stream.ConfirmAsync(id, 10));
@@ -104,15 +96,15 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     [Fact]
     public async Task A_watch_of_a_future_revision_leaves_the_stream_whose_progress_it_stops()
     {
-        (DrivenWatches.Stream stream, _) = await OpenAsync();
-        Task<EtcdWatch> starting = StartAsync("future", revision: 1000);
+        (DrivenWatches.Stream stream, _) = await OpenAsync(revision: 10);
+        Task<EtcdWatch> starting = StartAsync("future", revision: 11);
         await stream.AcceptAsync(10);
         Task<WatchBatch> first = (await starting).FirstAsync().AsTask();
 
         DrivenWatches.Stream other = await AdvanceUntilAsync(_watches.NextAsync());
-        Assert.Equal(1000, (await other.AcceptAsync(10)).StartRevision);
-        await other.PutAsync(1, "future", 1000);
-        Assert.Equal(1000, (await first).Revision);
+        Assert.Equal(11, (await other.AcceptAsync(10)).StartRevision);
+        await other.PutAsync(1, "future", 11);
+        Assert.Equal(11, (await first).Revision);
     }
 
     [Fact]
@@ -146,12 +138,11 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         _client.StartWatchAsync(KeyRange.Prefix(prefix), new WatchOptions { StartRevision = revision });
 
     /// <summary>Opens a stream with a first watch, at revision 10.</summary>
-    private async Task<(DrivenWatches.Stream, EtcdWatch)> OpenAsync(long id = 1)
+    private async Task<(DrivenWatches.Stream, EtcdWatch)> OpenAsync(long revision = 0)
     {
-        Task<EtcdWatch> starting = StartAsync("first");
+        Task<EtcdWatch> starting = StartAsync("first", revision);
         DrivenWatches.Stream stream = await _watches.NextAsync();
-        await stream.ReceiveAsync();
-        await stream.ConfirmAsync(id, 10);
+        await stream.AcceptAsync(10);
         return (stream, await starting);
     }
 

@@ -101,7 +101,7 @@ internal static class CallFailure
             : Causes(first).Select(ForeignProse.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
 
-    /// <summary>gRPC has the same texts for a request and a response that are too large. Only the size tells them apart.</summary>
+    /// <summary>gRPC has the same texts for a request and a response that are too large. Only the size differs.</summary>
     private static bool IsAboutSizeOf(IMessage? request, RpcException error) => request is not null
         && error.Is(ErrorTraits.TooLarge)
         && error.Status.Detail.Contains($"({request.CalculateSize()} vs. ", StringComparison.Ordinal);

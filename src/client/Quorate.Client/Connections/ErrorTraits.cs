@@ -1,6 +1,6 @@
 namespace Quorate.Client.Connections;
 
-/// <summary>What the client knows about an error. Without any trait, the request may have been applied, or may still be.</summary>
+/// <summary>What the client knows about an error. Without any trait, the request may be applied at any time.</summary>
 [Flags]
 internal enum ErrorTraits
 {

@@ -75,6 +75,9 @@ internal sealed class MemberConnection
     /// <summary>A health check has got no response.</summary>
     public bool IsSilent => _isSilent;
 
+    /// <summary>Whether the other side has ignored the id of a watch, as etcd's proxy does.</summary>
+    public bool ChoosesWatchIds { get; set; }
+
     public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
 
     /// <summary>Returns an invoker whose calls pass the user's interceptors, and then this one.</summary>

@@ -11,7 +11,7 @@ public static class EtcdJson
     /// <summary>Converts a value to JSON in UTF-8, for any method that takes a value.</summary>
     public static EtcdBytes Serialize<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);
 
-    /// <summary>Parses the value of a pair. It may begin with the byte order mark of UTF-8 or UTF-16, as files often do.</summary>
+    /// <summary>Parses the value of a pair. It may begin with the byte order mark of UTF-8 or UTF-16, as files do.</summary>
     /// <exception cref="JsonException">The value is not JSON of this type. The message names the key.</exception>
     public static T? ReadJson<T>(this EtcdPair pair, JsonTypeInfo<T> type)
     {

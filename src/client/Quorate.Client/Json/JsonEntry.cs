@@ -6,7 +6,8 @@ namespace Quorate.Client.Json;
 /// <summary>A pair whose value is JSON, or its deletion.</summary>
 public sealed class JsonEntry<T>(EtcdPair pair, JsonTypeInfo<T> type)
 {
-    private readonly Lazy<T?> _value = new(() => pair.ReadJson(type));
+    private readonly Lazy<T?> _value =
+        type is null ? throw new ArgumentNullException(nameof(type)) : new(() => pair.ReadJson(type));
 
     /// <summary>The key, its revisions and the raw value.</summary>
     public EtcdPair Pair { get; } = pair;

@@ -17,6 +17,9 @@ internal sealed class SharedWatchStream
     /// <summary>The number of lanes among which the watches are divided to find one whose messages are too large.</summary>
     private const int SearchLanes = 8;
 
+    /// <summary>By default, nginx ends a stream after 1 MiB of requests. Cancellations and checks need the rest.</summary>
+    private const int MaxCreationBytes = 256 * 1024;
+
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_firstPatience = TimeSpan.FromSeconds(2);
 
@@ -35,6 +38,7 @@ internal sealed class SharedWatchStream
     private Action? _retired;
     private TaskCompletionSource? _room;
     private int _watches;
+    private long _creationBytes;
     private long _confirmations;
     private long _confirmationsAtReport;
     private long _answeredAt;
@@ -66,9 +70,6 @@ internal sealed class SharedWatchStream
 
     private TimeProvider Time => _streams.Options.TimeProvider;
 
-    /// <summary>etcd's proxy responds to no progress request, and logs an error for each.</summary>
-    private bool ReportsProgress => _creations.EchoesIds || !_awaitsReport;
-
     public void Add(WatchSubscription watch)
     {
         // A lone watch hinders nobody, so it waits as long as its own limit allows.
@@ -79,6 +80,10 @@ internal sealed class SharedWatchStream
 
         _watches++;
         _creations.Add(watch);
+        if ((_creationBytes += watch.Request.CalculateSize()) >= MaxCreationBytes)
+        {
+            Retire();
+        }
     }
 
     /// <summary>Cancels a watch. Returns the header of the latest progress report that holds for it, if any.</summary>
@@ -93,7 +98,7 @@ internal sealed class SharedWatchStream
         }
 
         // A stream that works stays until the next check, because locks open and close watches in quick succession.
-        if (--_watches == 0 && (_lane.IsPrivate || _confirmations == 0))
+        if (--_watches == 0 && (_lane.IsPrivate || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
         }
@@ -104,7 +109,7 @@ internal sealed class SharedWatchStream
     /// <summary>Passes the next progress report to a watch. It has the revision 0 if the other side sends none.</summary>
     public void RequestProgress(WatchSubscription watch)
     {
-        if (watch.Number > 0 && ReportsProgress)
+        if (watch.Number > 0 && _creations.EchoesIds)
         {
             _askers.Add(watch);
             Ask();
@@ -200,6 +205,14 @@ internal sealed class SharedWatchStream
 
     private void Answer(WatchSubscription watch, WatchResponse response)
     {
+        if (!response.Canceled && !_creations.EchoesIds)
+        {
+            // etcd's proxy confirms watches in any order, and ends a whole stream when one short queue overflows.
+            watch.Route.Connection.ChoosesWatchIds = true;
+            Retire();
+            _creations.Pending.ToList().ForEach(other => other.End(nextLane: WatchLane.CreatePrivate()));
+        }
+
         if (watch.HasEnded)
         {
             if (!response.Canceled)
@@ -217,7 +230,7 @@ internal sealed class SharedWatchStream
             return;
         }
 
-        (watch.Number, watch.StartsLater) = (++_confirmations, watch.Request.StartRevision > response.Header.Revision + 1);
+        (watch.Number, watch.StartsLater) = (++_confirmations, watch.Request.StartRevision > response.Header.Revision);
         _confirmed[watch.Id] = watch;
     }
 
@@ -267,9 +280,9 @@ internal sealed class SharedWatchStream
                 return;
             }
 
-            if (!ReportsProgress)
+            if (!_creations.EchoesIds)
             {
-                // Cancelling an unknown watch has no effect.
+                // etcd's proxy only logs an error for a progress request. Cancelling an unknown watch has no effect.
                 SendCancel(long.MaxValue);
             }
             else if (_confirmed.Count > 0 && _room is not { Task.IsCompleted: false })
@@ -285,10 +298,10 @@ internal sealed class SharedWatchStream
 
     private void MoveFutureWatches()
     {
-        if (_awaitsReport && _lane == WatchLane.Watches)
+        if (_awaitsReport && (_lane == WatchLane.Watches || _lane == WatchLane.Replays))
         {
             _confirmed.Values.Where(watch => watch.StartsLater && watch.Number > _confirmationsAtReport).ToList()
-                .ForEach(watch => watch.End(nextLane: WatchLane.Future));
+                .ForEach(watch => watch.End(nextLane: WatchLane.Awaiting(watch.Request.StartRevision)));
         }
     }
 
@@ -315,7 +328,7 @@ internal sealed class SharedWatchStream
 
             // The error does not name its watch. So the watches are divided again and again, until that one fails alone.
             WatchLane[]? lanes = _creations.Added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
-                ? [.. Enumerable.Range(0, SearchLanes).Select(_ => new WatchLane())] : null;
+                ? [.. Enumerable.Range(0, SearchLanes).Select(_ => WatchLane.Create())] : null;
             WatchSubscription[] watches = [.. _confirmed.Values, .. _creations.Pending];
             for (int index = 0; index < watches.Length; index++)
             {

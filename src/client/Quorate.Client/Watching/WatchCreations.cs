@@ -4,7 +4,7 @@ namespace Quorate.Client.Watching;
 
 /// <summary>
 /// Sends the create requests of a stream, and pairs each confirmation or refusal with its watch. Members repeat the id that the
-/// client has chosen, so many requests can be in flight. etcd's proxy does not, and confirms in any order, so it gets one at a time.
+/// client has chosen, so many requests can be in flight. The first one is sent alone, because etcd's proxy does not.
 /// </summary>
 internal sealed class WatchCreations(Action<WatchRequest> send, Action<WatchSubscription, WatchResponse> answered)
 {
@@ -25,7 +25,7 @@ internal sealed class WatchCreations(Action<WatchRequest> send, Action<WatchSubs
 
     public void Add(WatchSubscription watch)
     {
-        // A proxy counts from 0 and at most once for each request, so it never chooses the same id by chance.
+        // That proxy counts from 0, so it never chooses the same id by chance.
         watch.Id = ++Added;
         _unsent.Enqueue(watch);
         SendMore();
@@ -77,7 +77,7 @@ internal sealed class WatchCreations(Action<WatchRequest> send, Action<WatchSubs
                 watch.Request.WatchId = watch.Id;
 
                 // Where the stream may get no progress reports, periodic notifications keep the revision of a watch recent.
-                watch.Request.ProgressNotify |= !EchoesIds || watch.Lane == WatchLane.Future;
+                watch.Request.ProgressNotify |= !EchoesIds;
                 _inFlight.Add(watch);
                 send(new WatchRequest { CreateRequest = watch.Request });
             }

@@ -21,7 +21,17 @@ internal sealed class WatchStreams(ClusterConnection cluster)
 
     public EtcdClientOptions Options => cluster.Options;
 
-    /// <summary>Spaces out the attempts to resume while no member is ready, so that many watches cost no more than a few.</summary>
+    /// <summary>The memory of the unread responses of all watches, in bytes.</summary>
+    public long UnreadBytes { get; set; }
+
+    /// <summary>The unread bytes at which one watch is full. It drops once all hold as much as sixteen full ones.</summary>
+    public long BufferLimit =>
+        UnreadBytes < 16L * Options.WatchBufferBytes ? Options.WatchBufferBytes : Math.Max(1, Options.WatchBufferBytes / 64);
+
+    /// <summary>Whether there are more streams than lanes explain, as when each call has a header of its own.</summary>
+    public bool AreMany => _open.Count > 4 * cluster.Endpoints.Count;
+
+    /// <summary>Spaces out the attempts to resume while no member is ready, so many watches cost as little as a few.</summary>
     public async Task AwaitTurnAsync(CancellationToken cancellation)
     {
         await _resuming.WaitAsync(cancellation).ConfigureAwait(false);

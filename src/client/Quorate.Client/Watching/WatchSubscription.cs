@@ -46,7 +46,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <summary>Whether the member had not reached the start revision at the confirmation, and has sent nothing since.</summary>
     public bool StartsLater { get; set; }
 
-    public bool IsFull => _unreadBytes >= streams.Options.WatchBufferBytes;
+    public bool IsFull => _unreadBytes >= streams.BufferLimit;
 
     /// <summary>Whether the reader has handled everything, and waits for more.</summary>
     public bool IsWaiting => _arrival is { Task.IsCompleted: false };
@@ -108,7 +108,8 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
             {
                 if (_unread.TryDequeue(out (WatchResponse Response, long Size) next))
                 {
-                    (Current, _unreadBytes) = (next.Response, _unreadBytes - next.Size);
+                    Current = next.Response;
+                    Count(-next.Size);
                     Stream!.NoteRead(this);
                     return true;
                 }
@@ -134,7 +135,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     {
         long size = response.CalculateSize() + (Overhead * (1L + response.Events.Count));
         _unread.Enqueue((response, size));
-        _unreadBytes += size;
+        Count(size);
         _arrival?.TrySetResult();
     }
 
@@ -149,6 +150,8 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         }
     }
 
+    private void Count(long bytes) => (_unreadBytes, streams.UnreadBytes) = (_unreadBytes + bytes, streams.UnreadBytes + bytes);
+
     private void Cancel()
     {
         _cancellation.Unregister();
@@ -157,6 +160,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
             End();
             Reached = null;
             _unread.Clear();
+            Count(-_unreadBytes);
         }
     }
 }
