@@ -6,8 +6,8 @@ namespace Quorate.Client.Json;
 /// <summary>A pair whose value is JSON, or its deletion.</summary>
 public sealed class JsonEntry<T>(EtcdPair pair, JsonTypeInfo<T> type)
 {
-    private readonly Lazy<T?> _value =
-        type is null ? throw new ArgumentNullException(nameof(type)) : new(() => pair.ReadJson(type));
+    private readonly JsonTypeInfo<T> _type = type ?? throw new ArgumentNullException(nameof(type));
+    private Tuple<T?>? _parsed;
 
     /// <summary>The key, its revisions and the raw value.</summary>
     public EtcdPair Pair { get; } = pair;
@@ -20,5 +20,5 @@ public sealed class JsonEntry<T>(EtcdPair pair, JsonTypeInfo<T> type)
 
     /// <summary>The value, parsed on first use; the default of its type after a deletion.</summary>
     /// <exception cref="JsonException">The value is not JSON of this type.</exception>
-    public T? Value => IsDelete ? default : _value.Value;
+    public T? Value => IsDelete ? default : (_parsed ??= new(Pair.ReadJson(_type))).Item1;
 }

@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;

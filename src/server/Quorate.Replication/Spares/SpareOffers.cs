@@ -1,7 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;

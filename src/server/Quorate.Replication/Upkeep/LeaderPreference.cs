@@ -1,6 +1,4 @@
-using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Raft.Replication;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Upkeep;

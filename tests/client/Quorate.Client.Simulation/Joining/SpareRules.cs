@@ -1,8 +1,4 @@
-using Google.Protobuf;
 using Quorate.Client.Simulation.Core;
-using Quorate.Protocol;
-using Quorate.Server.Replication;
-using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Joining;
