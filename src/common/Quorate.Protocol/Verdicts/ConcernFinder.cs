@@ -52,7 +52,8 @@ internal static class ConcernFinder
             return found;
         }
 
-        found.AddRange(cluster.Members.Where(member => member is { IsLearner: true, IsUp: true, NeedsNoPromotion: false })
+        found.AddRange(cluster.Members
+            .Where(each => each is { IsLearner: true, IsUp: true, NeedsNoPromotion: false, Name: not "" })
             .Select(learner => new Concern(ConcernKind.LearnerWaits, learner.Id,
                 $"{learner.Label} is a learner, and does not vote. Unless that is intended, promote it",
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));

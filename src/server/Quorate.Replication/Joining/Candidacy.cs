@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol.Verdicts;
+using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Decision = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 
@@ -14,7 +15,12 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     /// <summary>A learner without a place stays this long, because an operator may have added it, and promote it.</summary>
     private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(15);
 
+    private readonly SpareCopy _copy = new(options.Files, options.DataDirectory, options.LogDirectory);
     private long? _needlessSince;
+
+    /// <summary>Called before a member removes its former id, so that a cluster above --voters does not shrink.</summary>
+    public void KeepSize(MemberListing listing) =>
+        _copy.FormerVoters = Math.Max(_copy.FormerVoters, listing.Members.Count(member => !member.IsLearner));
 
     /// <summary>
     /// Returns true if the leader has taken a step. Returns false if it knows no spares and a voter is missing, so that the
@@ -22,7 +28,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     /// </summary>
     /// <param name="answers">The members that have responded at the URLs of --join.</param>
     /// <param name="learner">The id of this member; 0 if it has none.</param>
-    public async Task<bool> OfferAsync(MemberListing listing, List<MemberListing> answers, ulong learner,
+    public async Task<bool> OfferAsync(ClusterFinder finder, MemberListing listing, List<MemberListing> answers, ulong learner,
         CancellationToken cancellation)
     {
         var offer = new SpareOfferRequest
@@ -33,7 +39,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
                 Zone = options.Zone,
                 PeerUrls = { options.PeerUrls },
                 ClientUrls = { options.ClientUrls },
-                Voters = settings.Voters,
+                Voters = Math.Max(settings.Voters, _copy.FormerVoters),
                 ReplaceDeadAfterMs = (long)settings.ReplaceDeadAfter.TotalMilliseconds,
             },
             ClusterId = listing.ClusterId,
@@ -41,9 +47,16 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
             Withdraws = learner != 0 && _needlessSince is { } since && options.Time.GetElapsedTime(since) >= s_grace,
         };
         SpareOfferResponse? decision = await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
-        if (decision is null && listing.Members.Count(member => !member.IsLearner) < settings.Voters)
+        if (decision is null && await HasVacancyAsync(finder, listing, offer, cancellation).ConfigureAwait(false))
         {
             return false;
+        }
+
+        if (decision is null && offer.Withdraws)
+        {
+            await ClusterFinder.ChangeAsync(network.RemoveAsync(listing.Endpoint, learner, cancellation),
+                "waiting for the cluster to remove this spare, which it does not need").ConfigureAwait(false);
+            return true;
         }
 
         bool isNeedless = decision is null or { Outcome: Decision.NoPlace };
@@ -55,6 +68,20 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
             _ => throw (isNeedless ? WaitException.AsSpare(decision.Reason)
                 : new WaitException("waiting for the leader to give this member a place", decision.Reason)),
         };
+    }
+
+    /// <summary>Without a leader that decides, spares that are learners at the same time go in the order of their ids.</summary>
+    private static async Task<bool> HasVacancyAsync(ClusterFinder finder, MemberListing listing, SpareOfferRequest offer,
+        CancellationToken cancellation)
+    {
+        RemoteCluster?[] ahead = await Task.WhenAll(listing.Members
+            .Where(member => member.IsLearner && (offer.LearnerId == 0 || member.Id < offer.LearnerId))
+            .Select(member => finder.AskPeerAsync(member, cancellation))).ConfigureAwait(false);
+
+        // One of them may have been promoted since the listing.
+        int voters = ahead.Select(each => each?.Members ?? []).Append(listing.Members)
+            .Max(members => members.Count(member => !member.IsLearner));
+        return voters + ahead.Count(each => each?.Report is { IsSpare: true }) < offer.Spare.Voters;
     }
 
     /// <summary>Returns the leader's response; null if that seems to be a member that knows no spares.</summary>

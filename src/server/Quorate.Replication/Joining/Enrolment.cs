@@ -65,7 +65,8 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         if (own is null)
         {
             _claim.Record();
-            if (_candidacy is not null && await _candidacy.OfferAsync(listing, answers, 0, cancellation).ConfigureAwait(false))
+            if (_candidacy is not null
+                && await _candidacy.OfferAsync(finder, listing, answers, 0, cancellation).ConfigureAwait(false))
             {
                 log.Info("the leader has added this spare as a learner", cluster, ("peer-urls", options.PeerUrls));
                 return null;
@@ -82,6 +83,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         if (!isUnused)
         {
             _mayShareName = true;
+            _candidacy?.KeepSize(listing);
             await ClusterFinder.ChangeAsync(network.RemoveAsync(listing.Endpoint, own.Id, cancellation),
                 "waiting for the cluster to remove the former id of this member").ConfigureAwait(false);
             log.Warn("removed the former id of this member, because its data directory is empty", cluster,

@@ -39,7 +39,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <summary>The result of <see cref="DiscardIfSpent"/> for the start before this one; 0 for none.</summary>
     public ulong SpentId { get; init; }
 
-    /// <summary>Called with true while the member waits as a spare, and with false while it finds no cluster.</summary>
+    /// <summary>Told at each step whether the member has --voters and has found its cluster.</summary>
     public Func<bool, Task> StandBy { get; set; } = _ => Task.CompletedTask;
 
     /// <summary>
@@ -199,22 +199,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             answers = await finder.AskLastListedAsync(settings.Urls, cancellation).ConfigureAwait(false);
         }
 
+        bool hasCluster = answers.Count > 0 || failures.Exists(each => each.Error is JoinFlagException { NeedsLogin: true });
+        await StandBy(_options.CanBeSpare && hasCluster).ConfigureAwait(false);
         if (answers.Count > 0)
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
             await finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
-            try
-            {
-                return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
-            }
-            catch (WaitException wait) when (wait.IsSpare)
-            {
-                await StandBy(true).ConfigureAwait(false);
-                throw;
-            }
+            return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
         }
-
-        await StandBy(false).ConfigureAwait(false);
 
         if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
             ?? Preflight.FindWrongFlag(failures)) is { } problem)

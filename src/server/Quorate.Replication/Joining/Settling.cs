@@ -79,7 +79,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         }
 
         if (_candidacy is not null
-            && await _candidacy.OfferAsync(listing, answers, member.Id, member.Ending).ConfigureAwait(false))
+            && await _candidacy.OfferAsync(_finder, listing, answers, member.Id, member.Ending).ConfigureAwait(false))
         {
             return false;
         }

@@ -13,7 +13,20 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
 
     private readonly string _directory = $"{dataDirectory}/member";
 
+    /// <summary>The size of the cluster before this member gave up the id of its lost disk; 0 if it has not.</summary>
+    public int FormerVoters
+    {
+        get => int.TryParse(files.ReadLines(VotersPath).FirstOrDefault(), out int voters) ? voters : 0;
+        set
+        {
+            files.CreateDurableDirectory(_directory);
+            files.WriteLines(VotersPath, $"{value}");
+        }
+    }
+
     private string Path => $"{_directory}/spare";
+
+    private string VotersPath => $"{_directory}/former-voters";
 
     public void Begin(ulong learner)
     {
@@ -26,9 +39,9 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
     /// <summary>From now on, the data is that of an ordinary member.</summary>
     public void Keep()
     {
-        if (files.FileExists(Path))
+        foreach (string path in new[] { VotersPath, Path }.Where(files.FileExists))
         {
-            files.Delete(Path);
+            files.Delete(path);
             files.SyncDirectory(_directory);
         }
     }

@@ -106,7 +106,7 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
 
         if (refusal is not null && !own.IsAlone && rival is { Cluster.Lineage.IsRebuilt: true })
         {
-            options.Files.WriteLines(_rivalPath, $"{rival.Endpoint}", Describe(rival));
+            options.Files.WriteLines(_rivalPath, rival.Endpoint.Url, rival.Endpoint.Address ?? "", Describe(rival));
         }
         else if (refusal is null && options.Files.FileExists(_rivalPath))
         {
@@ -146,11 +146,21 @@ internal sealed class SplitCheck(JoinSettings settings, MemberOptions options, I
     private async Task<BootstrapException?> FindSilentRivalAsync(Identity own, Outcome<Sighting>[] seen,
         CancellationToken cancellation)
     {
-        if (own.IsAlone || options.Files.ReadLines(_rivalPath) is not [string place, string rival, ..]
-            || Array.Find(seen, each => $"{each.Endpoint}" == place) is not { Answer: null, Endpoint: var silent })
+        if (own.IsAlone || options.Files.ReadLines(_rivalPath) is not [string url, string address, string rival, ..]
+            || !settings.Urls.Contains(url))
         {
             return null;
         }
+
+        // DNS may drop a host while it is down, and a name of its own may lead to a new address.
+        Outcome<Sighting>? host = Array.Find(seen, each => each.Endpoint.Url == url && each.Endpoint.Address == address)
+            ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
+        if (host?.Answer is not null)
+        {
+            return null;
+        }
+
+        JoinEndpoint silent = host?.Endpoint ?? new JoinEndpoint(url, address);
 
         Outcome<WaitingMember> emptied =
             await Outcome<WaitingMember>.OfAsync(silent, at => network.DescribeAsync(at, cancellation)).ConfigureAwait(false);

@@ -81,6 +81,9 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
         else if (await MakeRoomAsync(view, spare).ConfigureAwait(false) is { } obstacle)
         {
             Announce(place with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
+            local.Findings.Report("vacancy", place.Silent is not null || waited < SpareList.Lifetime ? []
+                : [new Concern(ConcernKind.JoinWaits, 0, $"Spares wait to fill a vacancy, because {obstacle}")],
+                _ => local.IsLeader && ReferenceEquals(local.Cluster, view) && local.Spares.All.Length > 0);
             return Wait(obstacle);
         }
         else
@@ -134,15 +137,20 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
             return "a dead learner was in the way";
         }
 
-        if (Array.Find(learners, learner => !IsDead(learner) && (!learner.HasPublished || !local.IsConnected(learner.Id)
-            || local.PeerReports.ReportOf(learner.Id) is { IsSpare: true })) is { } joining)
+        if (Array.Find(learners, learner => !IsDead(learner) && MayBeJoining(learner)) is { } joining)
         {
             return $"{joining.Label} is joining first";
         }
 
-        return isFull ? "the learners use up --max-learners; raise it on all members"
+        return isFull ? "the learners use up --max-learners; remove one, or raise it on all members"
             : PromotionCheck.CheckNoneDisputed(view)?.Message;
     }
+
+    /// <summary>A learner that runs Quorate and has not reported yet may be a spare.</summary>
+    private bool MayBeJoining(ClusterMember learner) => !local.IsConnected(learner.Id)
+        ? local.Silence.Of(learner.Id) < SpareList.Lifetime
+        : !learner.HasPublished
+            || (local.PeerReports.ReportOf(learner.Id)?.IsSpare ?? local.Transport.HonoursProposalTerms(learner.Id));
 
     /// <summary>
     /// Gives a learner its place. The removal comes first: with one voter more, the quorum would depend on the newcomer.
@@ -180,6 +188,7 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
     /// <summary>Shows a pending replacement in status, for as long as a spare is there to make it.</summary>
     private void Announce(Place place, Spare spare, bool isCopying)
     {
+        long since = local.Options.Time.GetTimestamp();
         if (place.Silent is not { } silent)
         {
             return;
@@ -192,7 +201,6 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
             _ => $"A spare replaces {silent.Name} in {Placement.Text(place.Remaining.Value)}, unless it returns. To prevent "
                 + "that, stop all spares",
         };
-        long since = local.Options.Time.GetTimestamp();
         local.Findings.ReplacementDue = place.Remaining;
         local.Findings.Report("replacement", [new Concern(ConcernKind.ReplacementPending, silent.Id, text)],
             _ => local.IsLeader && local.Cluster.Members.ContainsKey(silent.Id) && !local.IsConnected(silent.Id)

@@ -161,6 +161,11 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             guard.Record();
             _chosen?.Write(options.DataDirectory, log);
             Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
+            if (isInitialized && !seated.IsCompleted)
+            {
+                waiting.Refuse(options.ClientListenUrls);
+            }
+
             await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, seated, cancellation)
                 .ConfigureAwait(false);
             if (joiner is not null && WaitsForVote)

@@ -67,6 +67,19 @@ public sealed class PlacementTests
     }
 
     [Fact]
+    public void A_lost_disk_rejoins_a_cluster_above_its_voters_flag_although_a_learner_is_down()
+    {
+        Start(options => options with { MaxLearners = 3 });
+        VirtualMember learner = _cluster.AddMachine("learner");
+        _joining.Join(learner, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
+        learner.Stop();
+        _cluster[2].Wipe();
+        _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { Voters = 2 });
+        _cluster.RunFor(TimeSpan.FromSeconds(40));
+        Assert.Contains(_cluster.Leader.Running.Cluster.Voters, voter => voter.Id == _cluster[2].Member?.Id);
+    }
+
+    [Fact]
     public void Status_names_the_zone_that_has_a_majority()
     {
         Start(options => options with { Zone = options.Name == "c" ? "west" : "east" });

@@ -56,8 +56,10 @@ public sealed class RestoreMistakeTests
         Members_that_missed_a_restore_do_not_start_beside_it();
         _cluster[0].Stop();
         _cluster[0].IsConnected = false;
+        _joining.Names[_cluster[0].ClientUrl] = [];
         _cluster.Machines[1..].ForEach(AssertRefused);
 
+        _joining.Names.Clear();
         (_cluster[0].Disk, _cluster[0].IsConnected) = (new SimulatedDisk(2), true);
         Task<Member>[] starts = [.. _cluster.Machines.Select(machine => _joining.Start(machine))];
         _joining.Finish(_cluster[0], starts[0]);

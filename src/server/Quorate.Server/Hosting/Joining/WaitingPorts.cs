@@ -29,8 +29,7 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
         var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
-        EtcdUrl[] outward = [.. clientUrls.Where(url =>
-            BoundSockets.PlaceOf(url) is IPEndPoint place && !IPAddress.IsLoopback(place.Address))];
+        EtcdUrl[] outward = Outward(clientUrls);
         await ServeClientsAsync().ConfigureAwait(false);
 
         // Go's client takes the first address of a name that accepts its connection, and would stay at a spare.
@@ -56,6 +55,9 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
                 .ConfigureAwait(false);
     }
 
+    /// <summary>For a spare that has restarted during its copy, instead of <see cref="OpenAsync"/>.</summary>
+    public void Refuse(IReadOnlyList<EtcdUrl> clientUrls) => Unbind(Outward(clientUrls));
+
     /// <summary>Leaves all ports to the member, bound again if it was a spare.</summary>
     public async Task HandOverAsync()
     {
@@ -71,6 +73,9 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
         await CloseMetricsAsync().ConfigureAwait(false);
         await CloseAsync(Interlocked.Exchange(ref _clients, null)).ConfigureAwait(false);
     }
+
+    private static EtcdUrl[] Outward(IEnumerable<EtcdUrl> urls) =>
+        [.. urls.Where(url => BoundSockets.PlaceOf(url) is IPEndPoint place && !IPAddress.IsLoopback(place.Address))];
 
     /// <summary>Makes these ports refuse connections, and no others.</summary>
     private void Unbind(EtcdUrl[] urls)
