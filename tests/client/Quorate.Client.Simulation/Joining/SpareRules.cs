@@ -49,7 +49,8 @@ internal sealed class SpareRules
         _lastLeader = World.Now;
         foreach (ulong voter in _members.Voters)
         {
-            bool isHeard = running.Any(host => host.Id == voter && _site.Hosts.All(other => AreLinked(host, other)));
+            bool isHeard = running.Any(host => host.Id == voter && host.Member!.LeaderId != 0
+                && _site.Hosts.All(other => AreLinked(host, other)));
             _lastHeard[voter] = isHeard || hadOutage ? World.Now : _lastHeard.GetValueOrDefault(voter, World.Now);
             if (World.Now - _lastHeard[voter] >= SpareRun.Patience - s_slack)
             {
