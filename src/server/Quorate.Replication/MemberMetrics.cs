@@ -2,6 +2,7 @@ using System.Buffers;
 using System.ComponentModel;
 using System.Text;
 using Quorate.Diagnostics.Metrics;
+using Quorate.Replication;
 using Quorate.Server.Operations.Metrics;
 using Quorate.Server.Replication;
 
@@ -87,20 +88,7 @@ public sealed partial class MemberMetrics
         _registry.Gauges("quorate_stalled_since_seconds",
             "Unix time since which a part of the member makes no progress; 0 if it does.", ["part"],
             () => Stall.Parts.Select(part => (new[] { part }, StalledSince(member, part))));
-        _registry.Gauge("quorate_cluster_failure_tolerance",
-            "How many more voters the cluster can lose, as this member sees it; -1 without a leader or progress.",
-            () => member.Verdict.FailureTolerance);
-        _registry.Gauge("quorate_cluster_voters", "Members of the cluster that vote.", () => member.Verdict.Voters);
-        _registry.Gauge("quorate_cluster_spares", "Spares that offer themselves to this member.",
-            () => member.Report.Spares.Count);
-        _registry.Gauges("quorate_cluster_zone_voters", "Voters that are up in each zone, as this member sees it.", ["zone"],
-            () => member.Verdict.Members.Where(each => each is { IsLearner: false, IsUp: true, Zone.Length: > 0 })
-                .CountBy(each => each.Zone).Select(zone => (new[] { zone.Key }, (double)zone.Value)));
-        _registry.Gauge("quorate_replacement_remaining_seconds",
-            "On the leader, the time until a spare replaces a silent voter; -1 if none will.",
-            () => member.ReplacementDue?.TotalSeconds ?? -1);
-        _registry.Gauges("quorate_cluster_concerns", "Things in the cluster that need attention, as this member sees it.",
-            ["kind"], () => CountConcerns(member.Verdict));
+        VerdictMetrics.Register(_registry, member);
         _registry.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", () => member.Keyspace.KeyCount);
         _registry.Gauge("etcd_debugging_mvcc_current_revision", "The revision of the store.", () => member.Keyspace.Revision);
         _registry.Gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction, -1 before the first.",
@@ -157,18 +145,6 @@ public sealed partial class MemberMetrics
         var output = new ArrayBufferWriter<byte>();
         Write(output);
         return Encoding.UTF8.GetString(output.WrittenSpan);
-    }
-
-    private static IEnumerable<(string[] Labels, double Value)> CountConcerns(ClusterVerdict verdict)
-    {
-        // Only a client has endpoints.
-        foreach (ConcernKind kind in Enum.GetValues<ConcernKind>())
-        {
-            if (kind != ConcernKind.SilentEndpoint)
-            {
-                yield return ([Concern.NameOf(kind)], verdict.Concerns.Count(concern => concern.Kind == kind));
-            }
-        }
     }
 
     private static double StalledSince(IMember member, string part) =>
