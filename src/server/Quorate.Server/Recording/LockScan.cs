@@ -79,7 +79,8 @@ internal sealed class LockScan(IMember member, Func<ByteString, ByteString, bool
         {
             await job.TurnAsync();
             cancellation.ThrowIfCancellationRequested();
-            if (member.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFrom(key) }).ToResponse().Kvs is [var pair])
+            using RangeResult read = member.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFrom(key) });
+            if (read.ToResponse().Kvs is [var pair])
             {
                 pair.Value = ByteString.CopyFrom(pair.Value.Span[..Math.Min(pair.Value.Length, MaxValue)]);
                 oldest.Enqueue(pair, -pair.CreateRevision);

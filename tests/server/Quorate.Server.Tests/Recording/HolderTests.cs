@@ -110,6 +110,22 @@ public sealed class HolderTests : IAsyncLifetime
         Assert.Throws<RpcException>(() => Client.LockList(new()));
     }
 
+    /// <summary>An open view would keep the database from reusing its pages.</summary>
+    [Fact]
+    public void Listing_locks_or_calls_leaves_no_view_of_the_database_open()
+    {
+        Leases.LeaseGrant(new() { ID = 1, TTL = 600 });
+        for (int round = 0; round < 4; round++)
+        {
+            _server.Keys.Put(new PutRequest { Key = Bytes("job/1"), Lease = 1 });
+            Assert.True(SpinWait.SpinUntil(() => _server.Member.Backend.PendingOperations == 0, 30_000));
+            Assert.Single(Client.LockList(new()).Locks);
+            Assert.NotEqual(0, Client.CallList(new() { Key = Bytes("job/1") }).ModRevision);
+        }
+
+        Assert.True(SpinWait.SpinUntil(() => _server.Member.Backend.OpenReads <= 1, 30_000));
+    }
+
     /// <summary>A call ends on the member after its client has the response.</summary>
     private void WaitFor(Metadata reader, params Holder[] expected)
     {

@@ -22,8 +22,9 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
         await services.AccountOf(context).StartJob().TurnAsync();
 
         // The key is read first, so that its writer is among the records.
-        RangeResponse? current = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
-            ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }).ToResponse() : null;
+        using Mvcc.RangeResult? read = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
+            ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }) : null;
+        RangeResponse? current = read?.ToResponse();
         CallListResponse response = services.Calls.Recent.List(request, reader, services.Member.Id);
         response.Header = current is null ? services.Header() : services.Fill(current.Header);
         if (current is not null)
