@@ -97,6 +97,9 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task A_watch_of_a_future_revision_leaves_the_stream_whose_progress_it_stops()
     {
         (DrivenWatches.Stream stream, _) = await OpenAsync(revision: 10);
+        Task<EtcdWatch> reached = StartAsync("reached", revision: 10);
+        await stream.AcceptAsync(9);
+        _ = (await reached).FirstAsync().AsTask();
         Task<EtcdWatch> starting = StartAsync("future", revision: 11);
         await stream.AcceptAsync(10);
         Task<WatchBatch> first = (await starting).FirstAsync().AsTask();

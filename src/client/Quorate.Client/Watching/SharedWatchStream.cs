@@ -40,8 +40,8 @@ internal sealed class SharedWatchStream
     private int _watches;
     private long _creationBytes;
     private long _confirmations;
-    private long _confirmationsAtReport;
     private long _answeredAt;
+    private long _revision;
     private bool _awaitsReport;
     private volatile bool _isAsking;
     private bool _isClosed;
@@ -180,6 +180,7 @@ internal sealed class SharedWatchStream
                 return Task.CompletedTask;
             }
 
+            _revision = Math.Max(_revision, response.Header?.Revision ?? 0);
             if (response.Created)
             {
                 Volatile.Write(ref _answeredAt, Time.GetTimestamp());
@@ -230,13 +231,12 @@ internal sealed class SharedWatchStream
             return;
         }
 
-        (watch.Number, watch.StartsLater) = (++_confirmations, watch.Request.StartRevision > response.Header.Revision);
+        watch.Number = ++_confirmations;
         _confirmed[watch.Id] = watch;
     }
 
     private void Pass(WatchSubscription watch, WatchResponse response)
     {
-        watch.StartsLater = false;
         if (response.Events.Count > 0)
         {
             _progress.NoteEvent(watch.Number, response.Events[0].Kv.ModRevision);
@@ -259,7 +259,7 @@ internal sealed class SharedWatchStream
 
     private void Report(WatchResponse report)
     {
-        (_awaitsReport, _confirmationsAtReport) = (false, _confirmations);
+        _awaitsReport = false;
         _progress.NoteReport(report.Header, _confirmations);
         foreach (WatchSubscription watch in _askers.Where(watch => !watch.IsFull))
         {
@@ -300,7 +300,7 @@ internal sealed class SharedWatchStream
     {
         if (_awaitsReport && (_lane == WatchLane.Watches || _lane == WatchLane.Replays))
         {
-            _confirmed.Values.Where(watch => watch.StartsLater && watch.Number > _confirmationsAtReport).ToList()
+            _confirmed.Values.Where(watch => watch.Request.StartRevision > _revision).ToList()
                 .ForEach(watch => watch.End(nextLane: WatchLane.Awaiting(watch.Request.StartRevision)));
         }
     }

@@ -43,9 +43,6 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <summary>The watch's place among the confirmations of its stream, from 1; 0 until it is confirmed.</summary>
     public long Number { get; set; }
 
-    /// <summary>Whether the member had not reached the start revision at the confirmation, and has sent nothing since.</summary>
-    public bool StartsLater { get; set; }
-
     public bool IsFull => _unreadBytes >= streams.BufferLimit;
 
     /// <summary>Whether the reader has handled everything, and waits for more.</summary>
