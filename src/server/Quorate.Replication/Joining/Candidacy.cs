@@ -19,8 +19,13 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     private long? _needlessSince;
 
     /// <summary>Called before a member removes its former id, so that a cluster above --voters does not shrink.</summary>
-    public void KeepSize(MemberListing listing) =>
-        _copy.FormerVoters = Math.Max(_copy.FormerVoters, listing.Members.Count(member => !member.IsLearner));
+    public void KeepSize(MemberListing listing)
+    {
+        if (VotersIn(listing.Members) > Math.Max(settings.Voters, _copy.FormerVoters))
+        {
+            _copy.FormerVoters = VotersIn(listing.Members);
+        }
+    }
 
     /// <summary>
     /// Returns true if the leader has taken a step. Returns false if it knows no spares and a voter is missing, so that the
@@ -31,6 +36,11 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     public async Task<bool> OfferAsync(ClusterFinder finder, MemberListing listing, List<MemberListing> answers, ulong learner,
         CancellationToken cancellation)
     {
+        if (_copy.FormerVoters is > 0 and int former && VotersIn(listing.Members) >= former)
+        {
+            _copy.FormerVoters = 0;
+        }
+
         var offer = new SpareOfferRequest
         {
             Spare = new Spare
@@ -70,6 +80,8 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         };
     }
 
+    private static int VotersIn(IReadOnlyList<ClusterMember> members) => members.Count(member => !member.IsLearner);
+
     /// <summary>Without a leader that decides, spares that are learners at the same time go in the order of their ids.</summary>
     private static async Task<bool> HasVacancyAsync(ClusterFinder finder, MemberListing listing, SpareOfferRequest offer,
         CancellationToken cancellation)
@@ -79,8 +91,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
             .Select(member => finder.AskPeerAsync(member, cancellation))).ConfigureAwait(false);
 
         // One of them may have been promoted since the listing.
-        int voters = ahead.Select(each => each?.Members ?? []).Append(listing.Members)
-            .Max(members => members.Count(member => !member.IsLearner));
+        int voters = ahead.Select(each => each?.Members ?? []).Append(listing.Members).Max(VotersIn);
         return voters + ahead.Count(each => each?.Report is { IsSpare: true }) < offer.Spare.Voters;
     }
 

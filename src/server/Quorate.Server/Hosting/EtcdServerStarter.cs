@@ -144,10 +144,10 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
         await using var waiting = new WaitingPorts(listeners, sockets, tls.Clients, log);
+        EtcdUrl[] clientUrls = [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value];
         if (joiner is not null && !isInitialized)
         {
-            await waiting.OpenAsync(joiner, [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value],
-                options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
+            await waiting.OpenAsync(joiner, clientUrls, options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
             Waiting?.Invoke();
         }
 
@@ -163,7 +163,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
             if (isInitialized && !seated.IsCompleted)
             {
-                waiting.Refuse(options.ClientListenUrls);
+                waiting.Refuse(clientUrls);
             }
 
             await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, seated, cancellation)
