@@ -15,8 +15,9 @@ internal sealed class OutputFile : IDisposable
     {
         // A device or a pipe must not be replaced. Like an empty file, it has no content to protect.
         FileStream? old = File.Exists(path) ? new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite) : null;
-        if (old is not null && (!old.CanSeek || old.Length == 0))
+        if (old is not null && (!old.CanSeek || old.Length == 0 || path == "/dev/stdout"))
         {
+            _ = old.CanSeek ? old.Seek(0, SeekOrigin.End) : 0;
             (_path, _file) = (path, old);
         }
         else
@@ -33,6 +34,11 @@ internal sealed class OutputFile : IDisposable
             }
 
             _file = new FileStream(_partial, options);
+            if (!OperatingSystem.IsWindows() && old is not null)
+            {
+                // The umask has narrowed it.
+                File.SetUnixFileMode(_file.SafeFileHandle, File.GetUnixFileMode(_path));
+            }
         }
 
         Writer = new StreamWriter(_file, bufferSize: 1 << 16);
