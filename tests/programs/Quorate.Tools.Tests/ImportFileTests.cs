@@ -80,6 +80,7 @@ public sealed class ImportFileTests
     [InlineData(Exported, "--prefix=/p/b", "no key in the file")]
     [InlineData(Exported, "--no-dest-prefix", "would be empty")]
     [InlineData("{'prefix':'/p/','keys':[]}", "--delete", "a file without keys")]
+    [InlineData("{'prefix':'/p','keys':[{'key':'/p/a','value':''}]}", "--delete", "longer names")]
     [InlineData(Response + "1}", "--delete", "give --prefix or --all-keys")]
     [InlineData(Response + "1}", "--dest-prefix=/q/", "does not name its prefix")]
     [InlineData(Response + "2}", "--prefix=/p/ --delete", "a limit or a filter")]

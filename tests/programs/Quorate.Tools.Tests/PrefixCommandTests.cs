@@ -121,6 +121,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         await PutAsync("/p/b=0");
         string file = FileOf("1", "2", "3"), plan = await RunAsync("import - --delete --dry-run", file);
         await RunAllAsync("put /p/a theirs", "del /p/b", "put /p/new theirs");
+        Assert.Contains("file has changed", await RunAsync(CommandsIn(plan)[0], FileOf("1"), code: 1));
         Assert.Contains("2 keys changed after revision 2", await RunAsync(CommandsIn(plan)[0], file, code: 1));
         Assert.Equal("a=theirs c=3 new=theirs", await StateAsync());
     }
@@ -154,7 +155,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         + "]}";
 
     private static string[] CommandsIn(string output) =>
-        [.. output.Split("\n  etcdctl ")[1..].Select(rest => rest.Split('\n')[0])];
+        [.. output.Split("\n  ETCDCTL_ENDPOINTS=")[1..].Select(rest => rest.Split('\n')[0].Split(" etcdctl ")[1])];
 
     private EtcdClient Connect() => _cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) });
 

@@ -38,6 +38,13 @@ internal sealed class PlanCommandLines(PrefixContext context)
         }
     }
 
-    private string Format(string command, string[] flags, IReadOnlyList<string> arguments) => "  " + ShellCommand.Format(
-        [context.Program, command, .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []), .. arguments]);
+    /// <summary>A variable may have been set for one command only, and without it the next would go to another cluster.</summary>
+    private IEnumerable<string> Variables() => ConnectionFlags.Define()
+        .Where(flag => flag.Name is "endpoints" or "profile" or "discovery-srv" && context.Flags.IsSet(flag)
+            && !context.Flags.IsOnCommandLine(flag))
+        .Select(flag => $"{ConnectionFlags.Variable(flag.Name)}={ShellCommand.Format(context.Flags.Text(flag.Name))} ");
+
+    private string Format(string command, string[] flags, IReadOnlyList<string> arguments) =>
+        $"  {string.Concat(Variables())}" + ShellCommand.Format(
+            [context.Program, command, .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []), .. arguments]);
 }

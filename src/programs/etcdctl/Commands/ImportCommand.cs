@@ -27,8 +27,11 @@ internal static class ImportCommand
     private static readonly Flag<long?> s_planRevision = Moment.RevisionFlag("plan-revision",
         "Revision at which an earlier plan was made. Keys that were changed after it are skipped");
 
+    private static readonly Flag<string> s_planDigest = Flag.Text("plan-digest", "",
+        "Digest of the file and the cluster of an earlier plan. If either is another one now, nothing is written");
+
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, s_planRevision, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
+        s_leasedKeys, s_planRevision, s_planDigest, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixContext context)
     {
@@ -45,8 +48,16 @@ internal static class ImportCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefix(client, planner.Scope);
+        string digest = $"{planner.Digest ^ (await live.ReadHeadAsync(default).ConfigureAwait(false)).ClusterId:x16}";
+        if (flags.Get(s_planDigest) is { Length: > 0 } planned && planned != digest)
+        {
+            throw new CommandException(ExitCodes.Error, "the plan was made for another cluster, or the file has changed since. "
+                + "Nothing was written; make a new plan without --plan-digest and --plan-revision");
+        }
+
         long revision = await PlanAsync(live, planner, runner, flags.Get(s_planRevision)).ConfigureAwait(false);
-        string repeat = new PlanCommandLines(context).Repeat("import", [s_planRevision], [$"--{s_planRevision.Name}={revision}"]);
+        string repeat = new PlanCommandLines(context).Repeat("import", [s_planRevision, s_planDigest],
+            [$"--{s_planRevision.Name}={revision}", $"--{s_planDigest.Name}={digest}"]);
         int code = await runner.ApplyAsync(live, repeat, default).ConfigureAwait(false);
         long changed = runner.Output.Planned(UndoAction.SkipChanged);
         return changed == 0 || flags.Get(PlanRunner.DryRun) ? code : throw new CommandException(ExitCodes.Error,

@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
 using Google.Protobuf;
 using Quorate.Admin.Undo;
 using Quorate.CommandLine;
@@ -13,6 +15,9 @@ internal sealed class ImportPlanner
     private readonly ByteString _source;
     private readonly ByteString _destination;
 
+    /// <summary>Whether the prefix is followed by a slash in all keys.</summary>
+    private readonly bool _isFolder = true;
+
     /// <exception cref="CommandException">The options do not suit the file.</exception>
     public ImportPlanner(ImportFile file, ImportOptions options)
     {
@@ -20,10 +25,15 @@ internal sealed class ImportPlanner
         _source = options.Prefix ?? file.Prefix ?? ByteString.Empty;
         _destination = options.Destination ?? _source;
         ByteString? first = null, last = null;
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         foreach (KeyValue pair in ReadPairs())
         {
             (first, last, Count) = (first ?? pair.Key, pair.Key, Count + 1);
+            _isFolder &= pair.Key.Span[_destination.Length..] is [] or [(byte)'/', ..];
+            hash.AppendData(pair.ToByteArray());
         }
+
+        Digest = BinaryPrimitives.ReadUInt64BigEndian(hash.GetHashAndReset());
 
         if (GetValidationError(first) is { } problem)
         {
@@ -36,6 +46,9 @@ internal sealed class ImportPlanner
 
     /// <summary>The number of selected keys.</summary>
     public long Count { get; }
+
+    /// <summary>A hash of the selected pairs.</summary>
+    public ulong Digest { get; }
 
     /// <summary>The prefix to compare with the file: the destination or, without one, what all keys begin with.</summary>
     public ByteString Scope { get; }
@@ -75,6 +88,9 @@ internal sealed class ImportPlanner
         { Deletes: true } when Count == 0 => "--delete refuses a file without keys; `etcdctl del --prefix` empties a prefix",
         { Deletes: true, MayDeleteAll: false } when _destination.IsEmpty =>
             "without a prefix, --delete affects all keys in the cluster: give --prefix or --all-keys",
+        { Deletes: true } when _isFolder && LacksSlash(_destination, ByteString.CopyFromUtf8("/")) =>
+            $"--delete would also reach longer names that begin with {GoText.Quote(_destination.Span)}: end --prefix, and any "
+            + "--dest-prefix, with a slash",
         _ => null,
     };
 
