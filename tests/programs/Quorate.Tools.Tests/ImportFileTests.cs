@@ -18,7 +18,8 @@ public sealed class ImportFileTests
     public void Any_bytes_survive_an_export(bool isAscii)
     {
         var random = new Random(1);
-        string[] parts = ["\n", "\r", "\t", "\"", "\\", "a", "ä", "😀", "\ufeff", "\u2028", "\u007f", " ", "//", "\0"];
+        string[] parts =
+            ["\n", "\r", "\t", "\"", "\\", "a", "ä", "😀", "\ufeff", "\u2028", "\u007f", " ", "//", "\0", "\U000e0041"];
         ByteString Next() => random.Next(4) == 0 ? ByteString.CopyFrom(random.GetItems<byte>([0xff, 0xc3, 0xa4, 10], 3))
             : ByteString.CopyFromUtf8(string.Concat(random.GetItems(parts, random.Next(8))));
         KeyValue[] pairs = [.. Enumerable.Range(0, 5000).Select(number =>
@@ -32,6 +33,7 @@ public sealed class ImportFileTests
         using ImportFile file = ImportParser.Parse(new MemoryStream(Encoding.UTF8.GetBytes(text.ToString())));
         Assert.Equal(pairs, file.Read());
         Assert.Equal(isAscii, Ascii.IsValid(text.ToString()));
+        Assert.DoesNotContain('\udb40', text.ToString());
     }
 
     [Theory]

@@ -13,6 +13,9 @@ namespace Quorate.Admin.Exports;
 /// <param name="isAscii">Whether all other characters are escaped.</param>
 internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool isAscii)
 {
+    /// <summary>Begins the tag characters and variation selectors from U+E0000, which are invisible.</summary>
+    private const char TagSurrogate = '\udb40';
+
     private static readonly SearchValues<byte> s_binary = SearchValues.Create(
         [.. Enumerable.Range(0, ' ').Where(code => code is not ('\t' or '\n' or '\r')).Select(Convert.ToByte)]);
 
@@ -88,7 +91,7 @@ internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool is
         int start = 0;
         for (int index = 0; index < text.Length; index++)
         {
-            if (Escape(text[index]) is { } escaped)
+            if (Escape(text[index], isTag: text[..(index + 1)] is [.., TagSurrogate] or [.., TagSurrogate, _]) is { } escaped)
             {
                 output.Write(text[start..index]);
                 output.Write(escaped);
@@ -100,7 +103,7 @@ internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool is
         output.Write('"');
     }
 
-    private string? Escape(char letter) => letter switch
+    private string? Escape(char letter, bool isTag) => letter switch
     {
         '"' => "\\\"",
         '\\' => @"\\",
@@ -108,6 +111,6 @@ internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool is
         '\n' => @"\n",
         '\r' => @"\r",
         '\t' => @"\t",
-        _ => isAscii || IsFragile(letter) ? $"\\u{(int)letter:x4}" : null,
+        _ => isAscii || isTag || IsFragile(letter) ? $"\\u{(int)letter:x4}" : null,
     };
 }
