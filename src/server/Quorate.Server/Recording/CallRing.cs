@@ -39,7 +39,9 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
     private void Shrink()
     {
         Span<Entry> entries = CollectionsMarshal.AsSpan(_entries);
-        int unused = collapses ? Collapse(entries[..^(entries.Length / 4)]) : 0, first = unused;
+        (int unused, long freed) = collapses ? Collapse(entries[..^(entries.Length / 4)]) : default;
+        int first = unused;
+        _weight -= freed;
         while (_weight > weight)
         {
             _weight -= entries[first++].Weight;
@@ -49,12 +51,14 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
         _entries.RemoveRange(0, first);
     }
 
-    /// <summary>Moves the last entry of each signature toward the end, and returns the number of places before them.</summary>
-    private int Collapse(Span<Entry> entries)
+    /// <summary>Moves the last entry of each signature toward the end.</summary>
+    /// <returns>The number of places before them, and the weight of the other entries.</returns>
+    public static (int Unused, long Freed) Collapse(Span<Entry> entries)
     {
         // A hash table with linear probing. It has each kept entry's distance from the end.
         int[] places = ArrayPool<int>.Shared.Rent(4 * entries.Length);
         Array.Clear(places);
+        long freed = 0;
         int kept = 0, mask = (1 << int.Log2(places.Length)) - 1;
         for (int index = entries.Length - 1; index >= 0; index--)
         {
@@ -68,7 +72,7 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
             if (places[slot] != 0)
             {
                 entries[^places[slot]].Repeats += entry.Repeats + 1;
-                _weight -= entry.Weight;
+                freed += entry.Weight;
                 continue;
             }
 
@@ -80,7 +84,7 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
         }
 
         ArrayPool<int>.Shared.Return(places);
-        return entries.Length - kept;
+        return (entries.Length - kept, freed);
     }
 
     /// <summary>Has what is needed to collapse or discard a record, which by then has left the processor's cache.</summary>

@@ -65,11 +65,18 @@ internal sealed class RecentCalls(TimeProvider time)
         DateTime now = time.GetUtcNow().UtcDateTime;
         Access wanted = new Access(default, request.Key, request.RangeEnd).Truncate();
         int limit = request.Limit > 0 ? (int)Math.Min(request.Limit, MaxLimit) : DefaultLimit;
-        Entry[] found = [.. copies.SelectMany(entries => entries.Reverse().Where(each => Matches(each.Call)).Take(limit + 1))
-            .DistinctBy(each => each.Number).OrderBy(each => each.Number)];
+        Entry[] found = [.. copies.SelectMany(Newest).DistinctBy(each => each.Number).OrderBy(each => each.Number)];
         response.More = found.Length > limit;
         response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member, each.Repeats)));
         return response;
+
+        // If the calls on a range exceed the limit, one key's heartbeats must not hide the other keys.
+        IEnumerable<Entry> Newest(Entry[] entries)
+        {
+            Entry[] matches = Array.FindAll(entries, each => Matches(each.Call));
+            return (matches.Length > limit && !request.RangeEnd.IsEmpty && matches[0].Signature != 0
+                ? matches[CallRing.Collapse(matches).Unused..] : matches).TakeLast(limit + 1);
+        }
 
         // A user can revoke a lease without permission to read its keys.
         Access[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;

@@ -134,6 +134,8 @@ public sealed class CallRecordTests : IAsyncLifetime
         CallRecord[] beats = [.. Client.CallList(new() { Key = Bytes("/heartbeats/1") }).Records];
         Assert.Equal(100, beats.Sum(each => each.Repeats + 1));
         Assert.Equal([(49_501, 0), (50_001, 0)], beats[^2..].Select(each => (each.Revision, each.Repeats)));
+        CallListResponse all = Client.CallList(new() { Key = Bytes("/"), RangeEnd = Bytes("0"), Limit = 501 });
+        Assert.Equal((1, 50_001, false), (all.Records[0].Revision, all.Records.Sum(each => each.Repeats + 1), all.More));
 
         // Each call has a connection of its own.
         void Put(string key, int revision) => _server.Context.Calls.Keep(new FinishedCall(
@@ -154,10 +156,11 @@ public sealed class CallRecordTests : IAsyncLifetime
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put } });
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { put }, Failure = { read } });
         _server.Keys.Txn(new TxnRequest { Compare = { isNew }, Success = { read } });
-        WaitUntil(() => Client.CallLoad(new()).Prefixes is [{ Load.Calls: 4 }]);
+        _server.Keys.Txn(new TxnRequest { Success = { read }, Failure = { put } });
+        WaitUntil(() => Client.CallLoad(new()).Prefixes is [{ Load.Calls: 5 }]);
         CallLoadResponse report = Client.CallLoad(new());
         Assert.All([report.Total, report.Prefixes[0].Load],
-            load => Assert.Equal((3, 2, 0), (load.Writes, load.Conflicts, load.Errors)));
+            load => Assert.Equal((4, 2, 0), (load.Writes, load.Conflicts, load.Errors)));
     }
 
     [Fact]

@@ -106,15 +106,16 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
 
-        bool isConflict = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };
+        // It went through the log, but took a branch that writes nothing.
+        bool isIdleTxn = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };
 
         // Other errors may quote the request.
         bool hasFixedError = status.StatusCode != StatusCode.OK && EtcdErrors.KindOf(status.Detail) != default;
         return new FinishedCall(call.Caller, _name, keys)
         {
             Kinds = kinds,
-            IsWrite = intent != CallKinds.None || isConflict,
-            IsConflict = isConflict,
+            IsWrite = intent != CallKinds.None || isIdleTxn,
+            IsConflict = isIdleTxn && ((call.Result as LazyResponse)?.Message ?? call.Result) is TxnResponse { Succeeded: false },
             Subject = kinds == CallKinds.None ? "" : Subjects.Of(call.Request, call.Result, context.Member.Auth),
             Revision = RevisionOf(call.Result),
             Outcome = status.StatusCode,
