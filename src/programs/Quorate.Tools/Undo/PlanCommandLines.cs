@@ -38,8 +38,11 @@ internal sealed class PlanCommandLines(PrefixContext context)
         }
     }
 
-    /// <summary>A variable may have been set for one command only, and without it the next would go to another cluster.</summary>
-    private IEnumerable<string> Variables() => ConnectionFlags.Define()
+    /// <summary>
+    /// A variable may have been set for one command only, and without it the next would go to another cluster. The commands of
+    /// etcdutl begin with its name, because scripts find them by that.
+    /// </summary>
+    private IEnumerable<string> Variables() => context.Program == "etcdutl" ? [] : ConnectionFlags.Define()
         .Where(flag => flag.Name is "endpoints" or "profile" or "discovery-srv" && context.Flags.IsSet(flag)
             && !context.Flags.IsOnCommandLine(flag))
         .Select(flag => $"{ConnectionFlags.Variable(flag.Name)}={ShellCommand.Format(context.Flags.Text(flag.Name))} ");
