@@ -240,7 +240,7 @@ export async function readOnly(certificate, password) {
   await page.locator('.history li', { hasText: 'Revision 2' }).waitFor();
   assert.deepEqual(
     (await buttons()).filter((name) => name !== 'Show more'),
-    [],
+    ['Export its folder'],
   );
 }
 
