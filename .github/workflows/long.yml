@@ -39,6 +39,7 @@ jobs:
           - kubernetes
           - full-size
           - upgrade
+          - drills
     runs-on: ubuntu-latest
     timeout-minutes: 300
     # The scripts need root on Debian 12, and make namespaces and mounts.
@@ -54,7 +55,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
-          # .ci/upgrade builds the previous release.
+          # .ci/previous builds the previous release.
           fetch-depth: 0
       - uses: actions/setup-dotnet@v5
         with:
