@@ -4,6 +4,7 @@ using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Starting;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
@@ -158,6 +159,11 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         _audit = null;
         try
         {
+            if (options.Member.FenceSiblingDataDirs.Value)
+            {
+                new SiblingDirectories(settings, log).Fence();
+            }
+
             guard.Record();
             _chosen?.Write(options.DataDirectory, log);
             Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;

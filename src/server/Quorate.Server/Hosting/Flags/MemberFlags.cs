@@ -17,6 +17,10 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<string> WalDir { get; } = flags.Text("wal-dir", "",
         "Directory for the write-ahead log, to put it on a separate disk. If empty, the log is in the data directory.");
 
+    public Flag<bool> FenceSiblingDataDirs { get; } = flags.Boolean("fence-sibling-data-dirs", "false",
+        "Once the member has started, keep the data directories that it used before, in the same parent directory, from starting "
+        + "again. Use it only if no other member has its data there. Only Quorate has this flag.");
+
     public Flag<long> SnapshotCount { get; } = flags.Unsigned("snapshot-count", "10000",
         "Number of applied log entries after which a snapshot is written to disk. A snapshot is also written after 128 MB of "
         + "entries.");
