@@ -27,11 +27,11 @@ spec:
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 1654
-        runAsGroup: 1654
         fsGroup: 1654
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1654
+        runAsNonRoot: true
+        runAsUser: 1654
         seccompProfile:
           type: RuntimeDefault
       # A node gets a second member only when every node has one. Unlike a required anti-affinity, this also fits a single node.
@@ -64,9 +64,10 @@ spec:
           image: registry.example/quorate:VERSION
           securityContext:
             allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
             capabilities:
-              drop: [ALL]
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command:
             - etcd
             - --name=$(POD)
@@ -106,6 +107,9 @@ spec:
             # The volume's own folder belongs to root.
             - name: ETCD_DATA_DIR
               value: /var/lib/etcd/data
+            # After a restore, the previous folder must not start again. Older images ignore a variable, but not a flag.
+            - name: ETCD_FENCE_SIBLING_DATA_DIRS
+              value: "true"
             # For etcdctl in "kubectl exec".
             - name: ETCDCTL_ENDPOINTS
               value: https://localhost:2379

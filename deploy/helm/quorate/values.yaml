@@ -2,6 +2,7 @@
 
 # Required: the image of a release in your registry, such as registry.example/quorate:0.4.0.
 image: ""
+imagePullPolicy: ""
 imagePullSecrets: []
 
 # Remove members with etcdctl before you lower this. 0 stops the cluster and keeps its data.
@@ -42,8 +43,31 @@ extraFlags: []
 
 # even: a node gets a second member only when every node has one. required: never. preferred: whenever no other node fits.
 spread: even
+# More constraints for the members. Their label app.kubernetes.io/name is the name of the release.
+topologySpreadConstraints: []
+
+# These apply to all pods: the members, the backup and the rescue pod.
 nodeSelector: {}
+nodeAffinity: {}
 tolerations: []
+priorityClassName: ""
+serviceAccountName: ""
+podLabels: {}
+podAnnotations: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+# Each field replaces the chart's, for the pod and for its container. The defaults meet the restricted Pod Security Standard.
+podSecurityContext: {}
+securityContext: {}
+# Leaves out runAsUser, runAsGroup and fsGroup (all 1654), so that OpenShift can assign them.
+openShift: false
+
+# The Service RELEASE-client. Add the name of a load balancer to tls.hosts.
+service:
+  # ClusterIP by default, or NodePort or LoadBalancer.
+  type: ""
+  annotations: {}
 
 rollout:
   minReadySeconds: 30

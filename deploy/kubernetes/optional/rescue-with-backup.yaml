@@ -4,6 +4,8 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: etcd-rescue
+  labels:
+    app.kubernetes.io/name: etcd-rescue
 spec:
   # While that member runs, its volume can be mounted only on its node.
   affinity:
@@ -22,9 +24,10 @@ spec:
       image: registry.example/quorate:VERSION
       securityContext:
         allowPrivilegeEscalation: false
-        readOnlyRootFilesystem: true
         capabilities:
-          drop: [ALL]
+          drop:
+          - ALL
+        readOnlyRootFilesystem: true
       env:
         - name: NAMESPACE
           valueFrom:
@@ -62,11 +65,11 @@ spec:
   enableServiceLinks: false
   terminationGracePeriodSeconds: 60
   securityContext:
-    runAsNonRoot: true
-    runAsUser: 1654
-    runAsGroup: 1654
     fsGroup: 1654
     fsGroupChangePolicy: OnRootMismatch
+    runAsGroup: 1654
+    runAsNonRoot: true
+    runAsUser: 1654
     seccompProfile:
       type: RuntimeDefault
   volumes:

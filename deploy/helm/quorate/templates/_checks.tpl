@@ -6,7 +6,10 @@
 {{- end }}
 {{- end }}
 
-{{/* Refuses an upgrade that would harm the running cluster. "helm template" sees no cluster, and so checks nothing. */}}
+{{/*
+Refuses an upgrade that would interrupt the running cluster. "helm template" and "helm rollback" skip this, so the safety of the
+data must never depend on it.
+*/}}
 {{- define "quorate.checkUpgrade" -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
   {{- $members := min .spec.replicas $.Values.replicas }}
@@ -36,7 +39,7 @@
       "Keep tls.secretName as it was; the plain manifests use etcd-tls" | fail }}
   {{- end }}
 
-  {{- /* After a restore, the previous folder still has the old cluster. */}}
+  {{- /* A superseded folder is fenced, so its pod would not start. */}}
   {{- $hasPods := or .spec.replicas .status.replicas }}
   {{- range (first .spec.template.spec.containers).env }}
     {{- if and $hasPods (eq .name "ETCD_DATA_DIR") (ne (base .value) $.Values.dataFolder) }}

@@ -15,20 +15,43 @@ labelSelector:
     app.kubernetes.io/name: {{ (first .).Release.Name }}
 {{- end }}
 
+{{/* Takes two maps. The defaults are not in values.yaml, because "helm upgrade --reuse-values" would omit new ones. */}}
+{{- define "quorate.override" -}}
+{{- $fields := first . }}
+{{- range $key, $value := last . }}
+  {{- $_ := set $fields $key $value }}
+{{- end }}
+{{- toYaml $fields }}
+{{- end }}
+
+{{/* Takes the chart's context and the name by which the pod is selected. */}}
+{{- define "quorate.podMetadata" -}}
+{{- $values := (first .).Values -}}
+labels:
+  app.kubernetes.io/name: {{ last . }}
+  {{- range $key, $value := $values.podLabels }}
+  {{- if eq $key "app.kubernetes.io/name" }}
+    {{- fail "podLabels cannot change app.kubernetes.io/name, by which the Services select the members" }}
+  {{- end }}
+  {{ quote $key }}: {{ quote $value }}
+  {{- end }}
+{{- with $values.podAnnotations }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
 {{- define "quorate.pod" -}}
 automountServiceAccountToken: false
 # The variables for Services would begin with ETCD_, like those for flags.
 enableServiceLinks: false
 terminationGracePeriodSeconds: 60
+{{- $fields := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- if not .Values.openShift }}
+  {{- $fields = merge $fields (dict "runAsUser" 1654 "runAsGroup" 1654 "fsGroup" 1654) }}
+{{- end }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 1654
-  runAsGroup: 1654
-  fsGroup: 1654
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
-{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
+  {{- include "quorate.override" (list $fields .Values.podSecurityContext) | nindent 2 }}
+{{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
 {{- if $value }}
 {{ $key }}: {{ toJson $value }}
 {{- end }}
@@ -37,11 +60,12 @@ securityContext:
 
 {{- define "quorate.container" -}}
 image: {{ required "set image to the name of Quorate's image in your registry" .Values.image }}
+{{- with .Values.imagePullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+{{- $fields := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+  {{- include "quorate.override" (list $fields .Values.securityContext) | nindent 2 }}
 {{- end }}
 
 {{- define "quorate.variables" -}}
@@ -92,6 +116,9 @@ env:
   # A snapshot is checked in a temporary file.
   - name: TMPDIR
     value: /var/lib/scratch
+  {{- range .Values.extraEnv }}
+  - {{ toJson . }}
+  {{- end }}
 {{- with .Values.backup.environmentSecret }}
 envFrom:
   - secretRef:
@@ -102,6 +129,9 @@ resources:
 volumeMounts:
   - name: scratch
     mountPath: /var/lib/scratch
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
   {{- if .Values.tls.enabled }}
   - name: tls
     mountPath: /run/tls
@@ -121,12 +151,15 @@ volumeMounts:
 {{/* The pod around that container. It ends in the list of volumes. */}}
 {{- define "quorate.toolPod" -}}
 {{ include "quorate.pod" . }}
-{{- with .Values.backup.serviceAccountName }}
+{{- with .Values.backup.serviceAccountName | default .Values.serviceAccountName }}
 serviceAccountName: {{ quote . }}
 {{- end }}
 volumes:
   - name: scratch
     emptyDir: {}
+  {{- range .Values.extraVolumes }}
+  - {{ toJson . }}
+  {{- end }}
   {{- if .Values.tls.enabled }}
   {{- include "quorate.tlsVolume" . | nindent 2 }}
   {{- end }}

@@ -18,9 +18,12 @@ spec:
       app.kubernetes.io/name: {{ .Release.Name }}-backup
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: {{ .Release.Name }}-backup
+      {{- include "quorate.podMetadata" (list . (print .Release.Name "-backup")) | nindent 6 }}
     spec:
+      {{- with .Values.nodeAffinity }}
+      affinity:
+        nodeAffinity: {{ toJson . }}
+      {{- end }}
       containers:
         - name: backup
           command:

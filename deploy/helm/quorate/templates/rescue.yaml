@@ -5,9 +5,13 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: {{ .Release.Name }}-rescue
+  {{- include "quorate.podMetadata" (list . (print .Release.Name "-rescue")) | nindent 2 }}
 spec:
   # While that member runs, its volume can be mounted only on its node.
   affinity:
+    {{- with .Values.nodeAffinity }}
+    nodeAffinity: {{ toJson . }}
+    {{- end }}
     podAffinity:
       preferredDuringSchedulingIgnoredDuringExecution:
         - weight: 100

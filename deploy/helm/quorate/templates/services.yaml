@@ -19,7 +19,13 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ .Release.Name }}-client
+  {{- with (.Values.service).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
+  {{- with (.Values.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: {{ .Release.Name }}
   ports:

@@ -21,10 +21,12 @@ spec:
       app.kubernetes.io/name: {{ .Release.Name }}
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: {{ .Release.Name }}
+      {{- include "quorate.podMetadata" (list . .Release.Name) | nindent 6 }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
       {{- if eq .Values.spread "even" }}
       # A node gets a second member only when every node has one. Unlike a required anti-affinity, this also fits a single node.
       topologySpreadConstraints:
@@ -33,8 +35,16 @@ spec:
           # Otherwise a pod would wait for an empty node that it may not use, such as a control plane.
           nodeTaintsPolicy: Honor
           {{- include "quorate.membersBy" (list . "kubernetes.io/hostname") | nindent 10 }}
+      {{- else if .Values.topologySpreadConstraints }}
+      topologySpreadConstraints:
       {{- end }}
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ toJson . }}
+        {{- end }}
       affinity:
+        {{- with .Values.nodeAffinity }}
+        nodeAffinity: {{ toJson . }}
+        {{- end }}
         podAntiAffinity:
           {{- if eq .Values.spread "required" }}
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -91,9 +101,15 @@ spec:
             # The volume's own folder belongs to root.
             - name: ETCD_DATA_DIR
               value: /var/lib/etcd/{{ .Values.dataFolder }}
+            # After a restore, the previous folder must not start again. Older images ignore a variable, but not a flag.
+            - name: ETCD_FENCE_SIBLING_DATA_DIRS
+              value: "true"
             # For etcdctl in "kubectl exec".
             - name: ETCDCTL_ENDPOINTS
               value: {{ $scheme }}://localhost:2379
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - name: client
               containerPort: 2379
@@ -127,13 +143,21 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/etcd
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       {{- if .Values.tls.enabled }}
             - name: tls
               mountPath: /run/tls
               readOnly: true
       volumes:
         {{- include "quorate.tlsVolume" . | nindent 8 }}
+      {{- else if .Values.extraVolumes }}
+      volumes:
       {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   # The volumes outlast the pods, also when "replicas" is lowered by mistake.
   volumeClaimTemplates:
     - metadata:

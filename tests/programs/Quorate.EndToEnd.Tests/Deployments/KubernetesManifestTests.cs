@@ -53,7 +53,15 @@ public sealed class KubernetesManifestTests : IDisposable
         // Helm takes the objects over, which fails if an immutable field differs.
         Assert.Equal("", await HelmErrorAsync("--take-ownership", "--force-conflicts", "--set=spread=required,nodeSelector.a=b,"
             + "backup.enabled=true,backup.s3=s3://b/p,backup.environmentSecret=s3,backup.encryptionSecret=key,"
-            + "backup.serviceAccountName=backup,rescue.enabled=true,tls.enabled=false,extraFlags={--log-level=warn}"));
+            + "backup.serviceAccountName=backup,rescue.enabled=true,tls.enabled=false,extraFlags={--log-level=warn},"
+            + $"{ChartValueTests.PodSettings},priorityClassName=system-cluster-critical,"
+            + "service.type=NodePort,service.annotations.a=b,topologySpreadConstraints[0].topologyKey=rack,"
+            + "topologySpreadConstraints[0].labelSelector.matchLabels.a=label,"
+            + "topologySpreadConstraints[0].maxSkew=1,topologySpreadConstraints[0].whenUnsatisfiable=DoNotSchedule"));
+        Assert.Equal("NodePort b rack", await KubectlAsync("get", "service/etcd-client", "statefulset/etcd",
+            "--output=jsonpath={.items[0].spec.type} {.items[0].metadata.annotations.a} "
+            + "{.items[1].spec.template.spec.topologySpreadConstraints[-1:].topologyKey}"));
+        Assert.Contains("podLabels cannot change", await HelmErrorAsync(@"--set=podLabels.app\.kubernetes\.io/name=other"));
         Assert.Contains("the members use the dataFolder \"data\"", await HelmErrorAsync("--set=dataFolder=restored"));
         await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
             """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
@@ -139,17 +147,20 @@ public sealed class KubernetesManifestTests : IDisposable
         Assert.True(await pods.ProbeAsync(backup.Name, "9379/metrics"));
         await pods.DeleteAsync(backup.Name);
         await ExecAsync("etcdctl", "put", "greeting", "mistake");
-        foreach (string name in repaired.Keys)
-        {
-            await pods.DeleteAsync(name);
-        }
-
+        await DeleteMembersAsync();
         await pods.StartAsync(rescue);
         pods.PublishNames();
         await pods.LogsAsync(rescue.Name, "ready to proxy");
         await pods.ExecUntilAsync(rescue.Name, "", [.. DeployFolder.Etcdutl("backup restore"), Key]);
-        set = await PodManifest.RenderAsync(_folder, "statefulset", "dataFolder=restored");
-        await StartAsync(0, 1, 2);
+
+        // Neither a start in the old folder nor one in a mistyped folder fences the restored data.
+        await UseFolderAsync("mistyped", 0);
+        await pods.LogsAsync("etcd-0", "cluster init");
+        await pods.DeleteAsync("etcd-0");
+        await UseFolderAsync("data", 0, 1, 2);
+        await ReadyAsync(0, 1, 2);
+        await DeleteMembersAsync();
+        await UseFolderAsync("restored", 0, 1, 2);
         await pods.ExecUntilAsync("etcd-0", "can lose 1 more member", status);
         Assert.Equal("greeting\nhello\n", await pods.ExecUntilAsync("etcd-2", "", "etcdctl", "get", "greeting"));
 
@@ -157,6 +168,36 @@ public sealed class KubernetesManifestTests : IDisposable
         await pods.ExecUntilAsync(backup.Name, "unexpected", "etcdutl", "backup", "list", "/var/lib/backup/etcd", Key);
         await pods.DeleteAsync(backup.Name);
         await pods.ExecUntilAsync(rescue.Name, "", [.. DeployFolder.Etcdutl("backup accept"), Key]);
+
+        // Reverted values start no member of the old cluster.
+        await DeleteMembersAsync();
+        await UseFolderAsync("data", 0, 1, 2);
+        await Task.WhenAll(repaired.Keys.Select(name => pods.LogsAsync(name, "data was superseded by /var/lib/etcd/restored")));
+
+        // An operator can still return to it on purpose.
+        await DeleteMembersAsync();
+        await pods.ExecUntilAsync(rescue.Name, "", [.. DeployFolder.Etcdutl("recover"), "--data-dir=/var/lib/etcd/back"]);
+        await UseFolderAsync("back", 0, 1, 2);
+        Assert.Equal("greeting\nmistake\n", await pods.ExecUntilAsync("etcd-2", "", "etcdctl", "get", "greeting"));
+
+        async Task UseFolderAsync(string name, params int[] ordinals)
+        {
+            set = await PodManifest.RenderAsync(_folder, "statefulset", $"dataFolder={name}");
+            foreach (int ordinal in ordinals)
+            {
+                await pods.StartAsync(set.Pod(ordinal));
+            }
+
+            pods.PublishNames();
+        }
+
+        async Task DeleteMembersAsync()
+        {
+            foreach (string name in repaired.Keys)
+            {
+                await pods.DeleteAsync(name);
+            }
+        }
 
         async Task StartAsync(params int[] ordinals)
         {

@@ -13,9 +13,11 @@ internal sealed class PodManifest(JsonNode manifest, string folder)
 
     public int Replicas => (int)manifest["spec"]!["replicas"]!;
 
-    private JsonNode PodSpec => (manifest["spec"]!["template"] ?? manifest)["spec"]!;
+    public JsonNode Template => manifest["spec"]!["template"] ?? manifest;
 
-    private JsonNode Container => PodSpec["containers"]!.AsArray().Single()!;
+    public JsonNode PodSpec => Template["spec"]!;
+
+    public JsonNode Container => PodSpec["containers"]!.AsArray().Single()!;
 
     /// <param name="values">The argument of Helm's --set.</param>
     public static async Task<PodManifest> RenderAsync(string folder, string template, string values = "")
