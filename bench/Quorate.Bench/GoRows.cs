@@ -31,7 +31,20 @@ internal static class GoRows
     ];
 
     private static Row Timed(string name, params string[] flags) => new(name, Group.Common, (server, duration) =>
-        Profile.IsEnabled ? ProfileUnderLoad(server, duration, flags) : Run(server, duration, flags).Figures);
+        Profile.IsEnabled ? ProfileUnderLoad(server, duration, flags) : RunWithThreads(server, duration, flags));
+
+    /// <summary>More cores help until one of Quorate's loops fills a core. Go's threads do not tell what they run.</summary>
+    private static Figure[] RunWithThreads(ServerUnderTest server, TimeSpan duration, string[] flags)
+    {
+        Dictionary<string, TimeSpan> before = server.Threads().ToDictionary(thread => thread.Folder, thread => thread.Cpu);
+        Sample sample = Run(server, duration, flags);
+        TimeSpan? busiest = server.Threads()
+            .Where(thread => thread.Name is "member" or "log-writer" or "applier" or "committer" or "peer-reader")
+            .Max(thread => (TimeSpan?)thread.Cpu - before.GetValueOrDefault(thread.Folder));
+        return busiest is { } time
+            ? [.. sample.Figures, new("busiest loop, us/call", time.TotalMicroseconds / sample.Latencies.Length)]
+            : sample.Figures;
+    }
 
     /// <summary>Both servers get the same number of calls, however long they take.</summary>
     private static Figure[] MemoryAfterLoad(ServerUnderTest server)

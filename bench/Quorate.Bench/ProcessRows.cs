@@ -14,6 +14,7 @@ internal static class ProcessRows
         new("put-slow", Group.Common, PutSlowly) { IsPaced = true },
         new("etcdctl-put", Group.Common, (server, _) => RunCommands(server)),
         new("idle", Group.Own, Idle),
+        new("connections", Group.Own, HoldConnections),
         new("memory", Group.Own, (server, _) => MemoryAfterLoad(server)),
     ];
 
@@ -23,6 +24,28 @@ internal static class ProcessRows
         TimeSpan before = server.CpuTime();
         Thread.Sleep(4 * duration);
         return [new("CPU ms/s", (server.CpuTime() - before).TotalMilliseconds / (4 * duration.TotalSeconds))];
+    }
+
+    /// <summary>The memory of connections that have made one call each.</summary>
+    private static Figure[] HoldConnections(ServerUnderTest server, TimeSpan duration)
+    {
+        const int Count = 2000;
+        Thread.Sleep(duration);
+        double before = server.OwnMiB();
+        List<LeanConnection> open = [];
+        while (open.Count < Count)
+        {
+            open.Add(new LeanConnection(server.Addresses[0], 2379, Requests.Range));
+            open[^1].Ask(Requests.RangeOf(0, isSerializable: true));
+        }
+
+        Figure fresh = new("KiB each", KiBOfEach());
+        Thread.Sleep(4 * duration);
+        Figure settled = new("KiB each when idle", KiBOfEach());
+        open.ForEach(connection => connection.Dispose());
+        return [fresh, settled];
+
+        double KiBOfEach() => (server.OwnMiB() - before) * 1024 / Count;
     }
 
     /// <summary>Each put finds the members asleep, and has a sync and messages of its own.</summary>

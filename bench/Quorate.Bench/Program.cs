@@ -6,7 +6,7 @@ using Quorate.Bench.Tenants;
 
 // Starts each program in turn with the same load on the same machine, and prints each figure with its ratio.
 const string Usage = """
-    usage: Quorate.Bench [--tls] [--profile | --chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS [NODES]]]]
+    usage: Quorate.Bench [--tls] [--profile | --chart FILE.svg] GO_ETCD OUR_ETCD [MEMBERS [SECONDS [ROWS]]]
            Quorate.Bench --attach ADDRESS PROCESS_ID [SECONDS [ROWS]]
            Quorate.Bench [--tls] --large ETCD [GIGABYTES [NODES [TASKS]]]
            Quorate.Bench --round-trips GO_ETCD OUR_ETCD [OUR_FLAG...]
@@ -31,7 +31,7 @@ args = chart is null ? args : args[2..];
 Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
-    .. ObservingRows.All, .. KubernetesRows.For(args.Length > 5 && args[0] != "--attach" ? int.Parse(args[5]) : 0),
+    .. ObservingRows.All, .. MaintenanceRows.All, .. ApiServerRows.All,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {
@@ -73,7 +73,7 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-string[] onlyByName = ["kubernetes", "kubernetes-kinds", "keys10m", .. GoRows.All.Concat(FleetRows.All).Select(row => row.Name)];
+string[] onlyByName = ["keys10m", .. GoRows.All.Concat(FleetRows.All).Concat(ApiServerRows.All).Select(row => row.Name)];
 Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains("all") && !onlyByName.Contains(row.Name)))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")

@@ -188,9 +188,14 @@ public sealed partial class ServerUnderTest : IDisposable
     }
 
     /// <summary>The same for the threads with a name.</summary>
-    public TimeSpan CpuTimeOfThread(string name) => TimeSpan.FromTicks(_processes.Sum(process => process.Threads
-        .Cast<ProcessThread>().Where(thread => File.ReadAllText($"/proc/{process.Id}/task/{thread.Id}/comm") == name + "\n")
-        .Sum(thread => thread.TotalProcessorTime.Ticks)));
+    public TimeSpan CpuTimeOfThread(string name) =>
+        TimeSpan.FromTicks(Threads().Where(thread => thread.Name == name).Sum(thread => thread.Cpu.Ticks));
+
+    /// <summary>How often the members' threads have gone to sleep so far, also to wait for the disk.</summary>
+    public long WakeUps() => Threads().Sum(thread => thread.WakeUps);
+
+    public ThreadUsage[] Threads() => [.. ProcessIds.SelectMany(id => Directory.GetDirectories($"/proc/{id}/task"))
+        .Select(ThreadUsage.TryRead).OfType<ThreadUsage>()];
 
     /// <summary>The first member's resident memory without the page cache, in MiB: what the system cannot reclaim.</summary>
     public double OwnMiB() => MiBOf(_processes[0], "RssAnon");

@@ -28,6 +28,13 @@ public sealed class Tls
     /// <summary>Null in a run without TLS.</summary>
     public static Tls? Current { get; private set; }
 
+    public X509ChainPolicy Trust => new()
+    {
+        TrustMode = X509ChainTrustMode.CustomRootTrust,
+        CustomTrustStore = { _authority },
+        RevocationMode = X509RevocationMode.NoCheck,
+    };
+
     public static void Enable() => Current = new Tls();
 
     public static string Url(string address, int port) => $"{(Current is null ? "http" : "https")}://{address}:{port}";
@@ -60,12 +67,7 @@ public sealed class Tls
             TargetHost = host,
             ApplicationProtocols = [SslApplicationProtocol.Http2],
             ClientCertificateContext = _client,
-            CertificateChainPolicy = new X509ChainPolicy
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                CustomTrustStore = { _authority },
-                RevocationMode = X509RevocationMode.NoCheck,
-            },
+            CertificateChainPolicy = Trust,
         });
         return stream;
     }

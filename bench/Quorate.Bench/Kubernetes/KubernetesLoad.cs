@@ -32,27 +32,16 @@ public sealed class KubernetesLoad
         RunSharesAsync((share, connection) => share.Fill(connection)).Wait();
     }
 
-    /// <summary>Measures for a time, with a compaction in the middle; API servers compact every 5 minutes.</summary>
-    public Figure[] Run(TimeSpan duration) => During(() =>
-    {
-        Thread.Sleep(duration / 2);
-        _server.Compact();
-        Thread.Sleep(duration / 2);
-    });
-
     /// <summary>Measures for as long as some other work takes.</summary>
-    /// <param name="only">
-    /// The one kind of request to send, at <see cref="NodeShare.RateAlone"/>; null for all at their rates.
-    /// </param>
-    public Figure[] During(Action work, RequestKind? only = null)
+    public Figure[] During(Action work)
     {
         using var watches = new ClusterWatches(_server);
         using var ended = new CancellationTokenSource();
         TimeSpan cpu = _server.CpuTime();
         var watch = Stopwatch.StartNew();
         Task<List<double>> listing =
-            Task.Factory.StartNew(() => ListAndGrant(lists: only is null, ended.Token), TaskCreationOptions.LongRunning);
-        Task writing = RunSharesAsync((share, connection) => share.Run(connection, only, ended.Token));
+            Task.Factory.StartNew(() => ListAndGrant(ended.Token), TaskCreationOptions.LongRunning);
+        Task writing = RunSharesAsync((share, connection) => share.Run(connection, ended.Token));
         try
         {
             work();
@@ -73,22 +62,6 @@ public sealed class KubernetesLoad
             new("events/s to watchers", watches.Received / seconds),
             .. Costs(cpu, seconds),
         ];
-    }
-
-    /// <summary>Reads pages of pods without a pause, and nothing else.</summary>
-    public Figure[] ListAlone(TimeSpan duration)
-    {
-        using var pages = new PodPages(_server, s_patience);
-        TimeSpan cpu = _server.CpuTime();
-        var watch = Stopwatch.StartNew();
-        List<double> latencies = [];
-        while (watch.Elapsed < duration)
-        {
-            latencies.Add(pages.ReadNext());
-        }
-
-        double seconds = watch.Elapsed.TotalSeconds;
-        return [.. Figures("List", latencies, seconds), .. Costs(cpu, seconds)];
     }
 
     private Figure[] Costs(TimeSpan cpuBefore, double seconds) =>
@@ -117,7 +90,7 @@ public sealed class KubernetesLoad
         }, TaskCreationOptions.LongRunning)));
 
     /// <summary>Each second, grants the lease for the next events, and reads the next page of pods.</summary>
-    private List<double> ListAndGrant(bool lists, CancellationToken ended)
+    private List<double> ListAndGrant(CancellationToken ended)
     {
         using var pages = new PodPages(_server, s_patience);
         List<double> latencies = [];
@@ -126,10 +99,7 @@ public sealed class KubernetesLoad
             byte[]? granted =
                 ServerUnderTest.Ask(_server.Addresses[0], Requests.Grant, new LeaseGrantRequest { TTL = EventLifetime });
             Array.ForEach(_shares, share => share.EventLease = LeaseGrantResponse.Parser.ParseFrom(granted ?? []).ID);
-            if (lists)
-            {
-                latencies.Add(pages.ReadNext());
-            }
+            latencies.Add(pages.ReadNext());
         }
         while (!ended.WaitHandle.WaitOne(TimeSpan.FromSeconds(1)));
         Array.ForEach(_shares, share => share.EventLease = 0);

@@ -8,9 +8,6 @@ namespace Quorate.Bench.Kubernetes;
 /// <summary>A share of the nodes with their pods, whose changes one connection sends.</summary>
 public sealed class NodeShare
 {
-    /// <summary>Requests a second of a share that sends only one kind.</summary>
-    public const double RateAlone = 50;
-
     /// <summary>Seconds between the renewals of a lease, and of the status of a node.</summary>
     private const double LeaseInterval = 10;
     private const double StatusInterval = 300;
@@ -84,8 +81,7 @@ public sealed class NodeShare
     }
 
     /// <summary>Sends each change when it is due, until it is ended.</summary>
-    /// <param name="only">The one kind to send, at <see cref="RateAlone"/>; null for all.</param>
-    public void Run(LeanConnection connection, RequestKind? only, CancellationToken ended)
+    public void Run(LeanConnection connection, CancellationToken ended)
     {
         Array.ForEach(_latencies, latencies => latencies.Clear());
         Errors = 0;
@@ -99,10 +95,6 @@ public sealed class NodeShare
             (RequestKind.Event, _nodes / NodesPerPod,
                 due => Put(connection, RequestKind.Event, Key(s_events, _events++), s_event, due)),
         ];
-        if (only is not null)
-        {
-            kinds = [kinds.Single(kind => kind.Kind == only) with { Rate = RateAlone }];
-        }
 
         // Nodes do not agree on a moment, so each series begins at a random point of its interval.
         var random = new Random(Number);
