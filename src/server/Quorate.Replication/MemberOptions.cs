@@ -128,7 +128,14 @@ public sealed record MemberOptions
 
     public int MaxWals { get; init; } = 5;
 
-    public TimeSpan BackendBatchInterval { get; init; } = TimeSpan.FromMilliseconds(100);
+    /// <summary>The time between commits of the database. Unless a positive one is set, small batches may wait longer.</summary>
+    public TimeSpan BackendBatchInterval
+    {
+        get => HasBatchInterval ? field : TimeSpan.FromMilliseconds(100);
+        init => (field, HasBatchInterval) = (value, value > TimeSpan.Zero);
+    }
+
+    internal bool HasBatchInterval { get; private init; }
 
     public int BackendBatchLimit { get; init; } = 10_000;
 

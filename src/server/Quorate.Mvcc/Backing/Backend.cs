@@ -91,6 +91,9 @@ public sealed partial class Backend : IDisposable
     /// <summary>The size of the rows to commit, in bytes.</summary>
     public long PendingBytes => _current.RowBytes;
 
+    /// <summary>The changes to commit. Only the applier may use them.</summary>
+    internal Batch Pending => _current;
+
     /// <summary>The durations of the last commit's phases. Only handlers of <see cref="Committed"/> may read it.</summary>
     public BoltCommitTimes LastCommit { get; private set; }
 
@@ -160,7 +163,7 @@ public sealed partial class Backend : IDisposable
                 $"etcdserver: the database cannot hold a key of {key.Length} bytes (1 to {BoltWriteBucket.MaxKeySize})");
         }
 
-        _current.Changes.Add((bucket, key, value));
+        _current.AddChange(bucket, key, value);
     }
 
     public void Delete(byte[] bucket, byte[] key)
@@ -170,7 +173,7 @@ public sealed partial class Backend : IDisposable
             _indexFiles.RemoveRow(RevisionKey.Decode(key).Main);
         }
 
-        _current.Changes.Add((bucket, key, null));
+        _current.AddChange(bucket, key, null);
     }
 
     /// <summary>Adds a version of a key, or its deletion, to the bucket "key".</summary>

@@ -1,3 +1,5 @@
+using Quorate.Storage.Schema;
+
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>
@@ -30,6 +32,9 @@ internal sealed class Batch
     /// </summary>
     public List<(byte[] Bucket, byte[] Key, byte[]? Value)> Changes { get; } = [];
 
+    /// <summary>Whether it changes more than keys and leases: members, users, alarms or versions.</summary>
+    public bool HasMetadata { get; private set; }
+
     public int RowCount => Volatile.Read(ref _rowCount);
 
     public long RowBytes { get; private set; }
@@ -46,6 +51,13 @@ internal sealed class Batch
     public bool IsFrozen { get; set; }
 
     public ReadOnlySpan<PendingRow> Rows => _rows.AsSpan(0, _rowCount);
+
+    /// <param name="value">Null for a deletion.</param>
+    public void AddChange(byte[] bucket, byte[] key, byte[]? value)
+    {
+        Changes.Add((bucket, key, value));
+        HasMetadata |= bucket != Buckets.Key && bucket != Buckets.Lease;
+    }
 
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)
     {

@@ -17,11 +17,24 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     /// <summary>The last uncommitted batches are kept for callers who write little, and for other members.</summary>
     private const int SpareBatches = 2;
 
+    /// <summary>In bytes. Below it, the two syncs and the copied branches of a commit cost more than its rows.</summary>
+    private const int SmallBatchBytes = 512 << 10;
+
+    /// <summary>The longest time between two commits of small batches.</summary>
+    private static readonly TimeSpan s_smallBatchInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>A pause in the writes that ends a small batch, so that a script which then looks at the file finds all.</summary>
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(150);
+
+    private readonly long _quota = Quota.Of(local.Options.QuotaBackendBytes);
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberState _state = local.State;
     private readonly List<Action<CapturedState>> _captures = [];
     private long _lastFreeze = local.Options.Time.GetTimestamp();
+
+    /// <summary>The number of changes in the current batch, and when it last grew.</summary>
+    private (int Count, long Since) _changes;
 
     public bool IsFull => HasBatches(1);
 
@@ -29,9 +42,12 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     public bool MustCommit => _captures.Count > 0 || IsFull;
 
     /// <summary>The time until the current batch is old enough, negative if it is overdue; null if none can be closed.</summary>
-    public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle
-        ? _options.BackendBatchInterval - _time.GetElapsedTime(_lastFreeze)
-        : null;
+    public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle ? TimeLeft() : null;
+
+    /// <summary>The quota and the disk's reserve count only what is committed, so nothing waits when either is near.</summary>
+    private bool MayWaitLonger => !_options.HasBatchInterval
+        && backend.Pending is { MemorySize: < SmallBatchBytes, HasMetadata: false }
+        && !local.Disk.IsLow && backend.QuotaSize < _quota - BatchBytes;
 
     /// <summary>The number of uncommitted batches at which the applier waits. The disk's reserve must hold them.</summary>
     private int ManyBatches => local.Disk.IsLow ? 4 : 10;
@@ -41,8 +57,12 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
 
     public void FreezeIfDue()
     {
-        bool isDue = IsFull
-            || (backend.PendingOperations > 0 && _time.GetElapsedTime(_lastFreeze) >= _options.BackendBatchInterval);
+        if (backend.PendingOperations != _changes.Count)
+        {
+            _changes = (backend.PendingOperations, _time.GetTimestamp());
+        }
+
+        bool isDue = IsFull || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
         if (isDue && !TryFreeze([]) && HasBatches(ManyBatches))
         {
             // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
@@ -84,6 +104,18 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
         }
     }
 
+    private TimeSpan TimeLeft()
+    {
+        TimeSpan age = _time.GetElapsedTime(_lastFreeze);
+        if (!MayWaitLonger)
+        {
+            return _options.BackendBatchInterval - age;
+        }
+
+        TimeSpan untilPause = s_pause - _time.GetElapsedTime(_changes.Since);
+        return untilPause < s_smallBatchInterval - age ? untilPause : s_smallBatchInterval - age;
+    }
+
     /// <summary>Whether the uncommitted changes would fill this many batches.</summary>
     private bool HasBatches(long count) =>
         backend.PendingOperations >= count * _options.BackendBatchLimit || backend.PendingBytes >= count * BatchBytes;
@@ -96,6 +128,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
         }
 
         _lastFreeze = _time.GetTimestamp();
+        _changes = (0, _lastFreeze);
         committer.Begin(afterwards);
         return true;
     }

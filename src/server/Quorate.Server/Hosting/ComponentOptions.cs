@@ -47,7 +47,7 @@ internal static class ComponentOptions
         MaxRequestBytes = (int)Math.Min(options.Member.MaxRequestBytes.Value, LargestRequest),
         MaxSnapshots = int.CreateSaturating(options.Member.MaxSnapshots.Value),
         MaxWals = int.CreateSaturating(options.Member.MaxWals.Value),
-        BackendBatchInterval = options.Member.BackendBatchInterval.PositiveOrFallback,
+        BackendBatchInterval = options.Member.BackendBatchInterval.Value,
         BackendBatchLimit = int.CreateSaturating(options.Member.BackendBatchLimit.PositiveOrFallback),
         UnsafeNoSync = options.Unsafe.NoFsync.Value,
         FastLeaseKeepAlive = options.Gates.FastLeaseKeepAlive,

@@ -48,6 +48,7 @@ public sealed class FlagDefaultTests
         MemberOptions member = ComponentOptions.ForMember(options, isInitialized: false, EtcdLog.Default);
 
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), member.BackendBatchInterval);
+        Assert.Equal(value == "7ms", member.HasBatchInterval);
     }
 
     private static IEnumerable<string> NumbersAndSwitches(object options) => options.GetType().GetProperties()

@@ -64,8 +64,8 @@ internal sealed class MemberFlags(FlagReader flags)
         "Has no effect. It is accepted for compatibility with etcd.");
 
     public Flag<TimeSpan> BackendBatchInterval { get; } = flags.Duration("backend-batch-interval", "0",
-        "Maximum time before applied changes are committed to the database file.",
-        zeroMeans: "100ms");
+        "Maximum time before applied changes are committed to the database file. 0 means 100ms, or up to 2s during a steady "
+        + "trickle of writes. Acknowledged writes are in the WAL either way.");
 
     public Flag<long> BackendBatchLimit { get; } = flags.Integer("backend-batch-limit", "0",
         "Maximum number of applied changes to collect before committing them to the database file.",
