@@ -21,6 +21,12 @@ public sealed partial class RaftNode
     /// </summary>
     public Func<ulong, bool> MaySendSnapshot { get; set; } = _ => true;
 
+    /// <summary>
+    /// The last entry that no member needs from the leader any more; 0 if it is unknown. The leader's host sets it. Heartbeats
+    /// carry it to the followers, in a field that etcd leaves empty and ignores. A wrong value can only cost a snapshot.
+    /// </summary>
+    internal ulong Replicated { get; set; }
+
     private void BroadcastAppend()
     {
         foreach ((ulong member, Progress progress) in _others)
@@ -314,12 +320,14 @@ public sealed partial class RaftNode
         Type = MessageType.Heartbeat,
         To = member,
         Commit = Math.Min(progress.Match, _log.Settled),
+        Index = Replicated,
         Context = context,
     });
 
     private void HandleHeartbeat(Message message)
     {
         _log.CommitTo(message.Commit);
+        Replicated = message.Index;
         AnswerHeartbeat(message);
     }
 

@@ -10,10 +10,10 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     private const ulong CompactionStep = 100;
 
     /// <summary>Entries that all members have are dropped beyond this size in bytes, however few they are.</summary>
-    private const long SpareEntryBytes = 16 << 20;
+    private const long SpareEntryBytes = 256 << 10;
 
-    /// <summary>Replaces <see cref="SpareEntryBytes"/> after a while without new entries.</summary>
-    private const long IdleEntryBytes = 2 << 20;
+    /// <summary>Replaces <see cref="SpareEntryBytes"/> under a leader that does not tell who lags.</summary>
+    private const long UncertainEntryBytes = 16 << 20;
 
     private static readonly TimeSpan s_idleLog = TimeSpan.FromSeconds(5);
 
@@ -27,9 +27,15 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     /// <summary>The last entry that all members had at the last tick, except those that need a snapshot.</summary>
     private ulong? _replicated;
 
-    private long SpareBytes =>
-        _logEnd.Index == node.LogEntries.LastIndex && _time.GetElapsedTime(_logEnd.Since, _lastTick) >= s_idleLog
-            ? IdleEntryBytes : SpareEntryBytes;
+    private bool IsIdle =>
+        _logEnd.Index == node.LogEntries.LastIndex && _time.GetElapsedTime(_logEnd.Since, _lastTick) >= s_idleLog;
+
+    private long SpareBytes => (_replicated <= node.Replicated, IsIdle) switch
+    {
+        (true, _) => SpareEntryBytes,
+        (false, true) => UncertainEntryBytes / 8,
+        (false, false) => UncertainEntryBytes,
+    };
 
     /// <param name="now">The timestamp of the tick.</param>
     public void Tick(long now)
@@ -78,15 +84,20 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     }
 
     /// <summary>
-    /// Finds out how far all members have the log. Only the leader knows it. A follower needs old entries only if it becomes
-    /// the leader of a member that lags, and assumes that none does while all have been connected for a while.
+    /// Finds out how far all members have the log. A follower needs old entries only if it becomes the leader of a member that
+    /// lags. Under a leader that does not tell, it assumes that none does while all have been connected for a while.
     /// </summary>
     private ulong? FindReplicated(RaftLog log)
     {
         if (node.Role == RaftRole.Leader)
         {
-            return node.Status().Progress.Values.Min(member =>
-                member.Next > log.CompactedIndex ? Math.Max(member.Match, log.CompactedIndex) : (ulong?)null);
+            return node.Replicated = node.Status().Progress.Values.Min(member =>
+                member.Next > log.CompactedIndex ? Math.Max(member.Match, log.CompactedIndex) : (ulong?)null) ?? 0;
+        }
+
+        if (node.Replicated > 0)
+        {
+            return node.Replicated;
         }
 
         DateTimeOffset settled = _time.GetUtcNow() - SnapshotSender.HoldTime;

@@ -1,3 +1,5 @@
+using Quorate.Raft;
+
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>
@@ -33,9 +35,42 @@ public sealed class LogRetentionTests
     {
         Start(maxEntryBytes: 512 << 20);
         Write(20, 1_000_000);
-        Assert.InRange(_cluster.Leader.Running.Loop.Node.LogEntries.Bytes, 4 << 20, 21 << 20);
+        _cluster.RunFor(TimeSpan.FromMilliseconds(500));
+        Assert.All(_cluster.Machines, machine => Assert.InRange(machine.Running.Loop.Node.LogEntries.Bytes, 0, 256 << 10));
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void A_member_that_has_missed_entries_catches_up_from_the_next_leader_without_a_snapshot(
+        bool looksConnected, bool leaderIsGo)
+    {
+        Start(maxEntryBytes: 512 << 20, catchUpEntries: 5000);
         _cluster.RunFor(TimeSpan.FromMinutes(1));
-        Assert.All(_cluster.Machines, machine => Assert.InRange(machine.Running.Loop.Node.LogEntries.Bytes, 1, 2 << 20));
+        VirtualMember leader = _cluster.Leader, away = _cluster.Machines.First(machine => machine != leader);
+        int snapshots = 0;
+        away.SnapshotReceived = _ => snapshots++;
+        away.IsConnected = looksConnected;
+        _cluster.Loses = message =>
+        {
+            if (leaderIsGo && message is { Type: MessageType.Heartbeat, Index: > 0, From: var from, To: var to })
+            {
+                _cluster.Carry(leader, new Message { Type = MessageType.Heartbeat, From = from, To = to, Term = message.Term });
+                return true;
+            }
+
+            return message.To == away.Running.Id && message.Type == MessageType.App;
+        };
+        Write(40, 100_000);
+        _cluster.Put(leader, "last", "1");
+        _cluster.RunFor(TimeSpan.FromSeconds(leaderIsGo ? 1 : 10));
+
+        leader.Crash();
+        (_cluster.Loses, away.IsConnected) = (null, true);
+
+        _cluster.Until(() => VirtualCluster.Peek(away, "last") == "1");
+        Assert.Equal(0, snapshots);
     }
 
     [Fact]
@@ -54,7 +89,7 @@ public sealed class LogRetentionTests
         _cluster.Until(() => VirtualCluster.Peek(slow, "last") == "1");
     }
 
-    private void Start(long maxEntryBytes, long maxBacklogBytes = long.MaxValue)
+    private void Start(long maxEntryBytes, long maxBacklogBytes = long.MaxValue, ulong catchUpEntries = 10)
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
@@ -62,7 +97,7 @@ public sealed class LogRetentionTests
             {
                 MaxEntryBytes = maxEntryBytes,
                 MaxBacklogBytes = maxBacklogBytes,
-                SnapshotCatchUpEntries = 10,
+                SnapshotCatchUpEntries = catchUpEntries,
             };
             machine.Start();
         }
