@@ -239,7 +239,7 @@ public sealed class WatchHub
     /// <summary>Queues the changes of a revision. The applier calls it.</summary>
     internal void Append(long revision, IReadOnlyList<Change> changes)
     {
-        if (Volatile.Read(ref _watchers) == 0 && SkipIfUnwatched(revision))
+        if (SkipIfUnwatched(revision, changes))
         {
             return;
         }
@@ -249,20 +249,36 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Skips the revision if there are no watchers and the queue is empty. Without watchers, the lock is rarely contended.
+    /// Skips the revision if a glance shows that nobody watches it, which saves waking a thread. The applier never waits for
+    /// the lock.
     /// </summary>
-    private bool SkipIfUnwatched(long revision)
+    private bool SkipIfUnwatched(long revision, IReadOnlyList<Change> changes)
     {
-        lock (_lock)
+        if (!_queue.IsEmpty || !_lock.TryEnter())
         {
-            if (_watchers > 0 || !_queue.IsEmpty)
+            return false;
+        }
+
+        try
+        {
+            if (_hasFailed || (_watchers > 0 && (changes is not [var only] || IsWatched(only.Key))))
             {
                 return false;
             }
 
-            _dispatched = revision;
+            Volatile.Write(ref _dispatched, revision);
             return true;
         }
+        finally
+        {
+            _lock.Exit();
+        }
+    }
+
+    private bool IsWatched(byte[] key)
+    {
+        _groups.Find(key, _found);
+        return _found.Count > 0;
     }
 
     private void Dispatch(long through)

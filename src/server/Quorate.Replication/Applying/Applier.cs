@@ -136,7 +136,7 @@ internal sealed class Applier : Worker
 
     protected override bool IsShort => !_compaction.HasWork && !_batches.MustCommit
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> entries
-        && QuickEntries.AreQuick(entries, _table);
+        && QuickEntries.AreQuick(entries);
 
     /// <summary>
     /// A received snapshot replaces the database, so it has to wait for a running commit. The committer wakes this loop

@@ -21,8 +21,6 @@ internal sealed class ProposalTable
         _proposals[proposal.Id] = proposal;
     }
 
-    public PendingProposal? Find(ulong id) => _proposals.GetValueOrDefault(id);
-
     /// <summary>
     /// Returns the proposal that belongs to a log entry. The id alone does not identify it, because it contains only 16 bits
     /// of the member's id, which two members may share.

@@ -277,8 +277,7 @@ internal abstract class Worker
                     break;
                 }
 
-                // Wait one millisecond more: a timer that fires too early would cause a step without work.
-                Monitor.Wait(_gate, _sleepsUntil == long.MaxValue ? Timeout.Infinite : (int)Math.Min(left + 1, int.MaxValue));
+                Monitor.Wait(_gate, _sleepsUntil == long.MaxValue ? Timeout.Infinite : (int)Math.Min(left, int.MaxValue));
             }
 
             _isSleeping = false;
@@ -288,8 +287,9 @@ internal abstract class Worker
     /// <summary>When timed work is due, on the clock of <see cref="Environment.TickCount64"/>.</summary>
     private long WakeTime()
     {
+        // Round up, or the loop would spin through the last fraction of a millisecond.
         TimeSpan due = DueIn;
         return due == Timeout.InfiniteTimeSpan ? long.MaxValue
-            : Environment.TickCount64 + Math.Max((long)due.TotalMilliseconds, 0);
+            : Environment.TickCount64 + Math.Max((long)Math.Ceiling(due.TotalMilliseconds), 0);
     }
 }
