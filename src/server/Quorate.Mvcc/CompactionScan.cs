@@ -17,6 +17,7 @@ namespace Quorate.Mvcc;
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
     private readonly KeyIndexView _index = state.Index.Published;
+    private readonly KeptRevisions _kept = new(state.Index.Published, revision);
     private HistoryHash? _hash;
     private long? _next;
     private volatile bool _isComplete;
@@ -32,9 +33,17 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
     public KeyHash? Hash => _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
 
-    /// <summary>Reads whole revisions until it has seen this many rows or a MiB. Returns the number of rows.</summary>
+    /// <summary>
+    /// Reads whole revisions until it has seen this many rows or a MiB. Returns the number of rows. With many keys, the first
+    /// steps only visit the index.
+    /// </summary>
     public int Step(BackendView view, int rows)
     {
+        if (!_kept.Collect())
+        {
+            return 0;
+        }
+
         _hash ??= previous is null ? null : new HistoryHash(_index, revision, previous.Value, isOfCompaction: true);
         List<Revision> obsolete = [];
         int seen = 0;
@@ -46,9 +55,10 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
             }
 
             seen++;
-            _hash?.Add(main, sub, isTombstone, value);
             var row = new Revision(main, (int)sub, isTombstone);
-            if (_index.Find(RowCodec.Decode(value).Key)?.KeptByCompaction(revision) != row)
+            bool isKept = _kept.Contains(row);
+            _hash?.Add(main, sub, isTombstone, value, isKept);
+            if (!isKept)
             {
                 obsolete.Add(row);
             }

@@ -38,7 +38,11 @@ internal sealed class HistoryHash
     public uint Value => _hash;
 
     /// <summary>Adds a row to the hash. Returns false if its revision is above the last one to hash.</summary>
-    public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value)
+    public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value) =>
+        Add(main, sub, isTombstone, value, isNewest: null);
+
+    /// <param name="isNewest">Whether it is its key's last row up to the hashed revision; null to look that up.</param>
+    public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value, bool? isNewest)
     {
         if (main > _at)
         {
@@ -46,7 +50,8 @@ internal sealed class HistoryHash
         }
 
         // The index decides, because rows that the last compaction does not keep may still be in the database.
-        if (main <= _compacted && (isTombstone || !IsCurrent(value, main, (int)sub, _keepsAll ? _compacted : _at)))
+        if (main <= _compacted && (isTombstone
+            || !(_keepsAll ? IsCurrent(value, main, (int)sub, _compacted) : isNewest ?? IsCurrent(value, main, (int)sub, _at))))
         {
             return true;
         }

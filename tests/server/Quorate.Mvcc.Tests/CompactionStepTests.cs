@@ -32,6 +32,28 @@ public sealed class CompactionStepTests
         Assert.Equal(Rows(sequential), Rows(overlapping));
     }
 
+    [Fact]
+    public void A_compaction_of_more_keys_than_one_step_visits_keeps_exactly_the_newest_rows()
+    {
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        var random = new Random(1);
+        Dictionary<int, long> newest = [];
+        for (int round = 0; round < 2; round++)
+        {
+            for (int count = 0; count < 2 * KeptRevisions.KeysPerRun; count++)
+            {
+                int key = random.Next(3 * KeptRevisions.KeysPerRun);
+                newest[key] = store.Put($"{key}", "").Header.Revision;
+            }
+
+            uint hash = store.Keyspace.HashKv(0).Hash;
+            store.Compact(store.Keyspace.Revision);
+
+            Assert.Equal(hash, store.Keyspace.CompactionHashes[^1].Hash);
+            Assert.Equal(newest.Values.Order(), Rows(store).Select(row => RevisionKey.Decode(Convert.FromHexString(row)).Main));
+        }
+    }
+
     /// <summary>Also checks that the compaction step closes its read transaction.</summary>
     [Fact]
     public void One_batch_of_a_compaction_scans_only_a_few_revisions_if_the_values_are_large()

@@ -1,0 +1,67 @@
+using System.Runtime.InteropServices;
+using Quorate.Mvcc.Indexing;
+
+namespace Quorate.Mvcc;
+
+/// <summary>
+/// The revisions that a compaction keeps, in the order of the rows. Looking up each row's key instead would miss the processor's
+/// cache at every level of a large index. It takes 12 bytes per key, in sorted runs that are merged and freed as the rows pass.
+/// </summary>
+/// <param name="at">The revision of the compaction.</param>
+internal sealed class KeptRevisions(KeyIndexView index, long at)
+{
+    /// <summary>Collecting and sorting this many takes a few milliseconds.</summary>
+    public const int KeysPerRun = 32 * 1024;
+
+    private readonly PriorityQueue<ArraySegment<Place>, Place> _runs = new();
+    private readonly List<Place> _run = [];
+    private IEnumerator<KeyEntry>? _keys = index.Range([], null).GetEnumerator();
+
+    /// <summary>Visits some more keys. Returns true once it has seen all.</summary>
+    public bool Collect()
+    {
+        for (int count = 0; _keys is not null && count < KeysPerRun; count++)
+        {
+            if (!_keys.MoveNext())
+            {
+                _keys = null;
+            }
+            else if (_keys.Current.KeptByCompaction(at) is { } kept)
+            {
+                _run.Add(new Place(kept.Main, kept.Sub));
+            }
+        }
+
+        if (_run.Count > 0)
+        {
+            _run.Sort();
+            _runs.Enqueue(_run.ToArray(), _run[0]);
+            _run.Clear();
+        }
+
+        return _keys is null;
+    }
+
+    /// <summary>Whether a row is kept. Call it after all keys were collected, with ascending revisions.</summary>
+    public bool Contains(Revision row)
+    {
+        var wanted = new Place(row.Main, row.Sub);
+        while (_runs.TryPeek(out ArraySegment<Place> run, out Place first))
+        {
+            if (first.CompareTo(wanted) >= 0)
+            {
+                return first == wanted;
+            }
+
+            _ = run.Count > 1 ? _runs.DequeueEnqueue(run[1..], run[1]) : _runs.Dequeue();
+        }
+
+        return false;
+    }
+
+    [StructLayout(LayoutKind.Sequential, Pack = sizeof(int))]
+    private readonly record struct Place(long Main, int Sub) : IComparable<Place>
+    {
+        public int CompareTo(Place other) => Main != other.Main ? Main.CompareTo(other.Main) : Sub.CompareTo(other.Sub);
+    }
+}
