@@ -206,7 +206,11 @@ public sealed class BoltShrinker(BoltDatabase database)
             for (int index = 0; index < branch.Count; index++)
             {
                 Page leaf = reader.PageAt(branch.Child(index));
-                used += leaf.UsedLength;
+                long length = (long)leaf.Pages * database.PageSize;
+
+                // Two such values would need as many pages in one leaf.
+                bool isDense = leaf.Count == 1 && length - leaf.UsedLength < database.PageSize / 2;
+                used += isDense ? length : leaf.UsedLength;
                 count += (long)leaf.Pages;
             }
 

@@ -107,7 +107,7 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         do
         {
             int end = SplitPoint(node, start, out long size);
-            ulong count = (ulong)((size + PageChecksums.Size + transaction.PageSize - 1) / transaction.PageSize);
+            ulong count = (ulong)PagesFor(size);
             ulong id = transaction.Allocate(count, out Span<byte> buffer);
             Fill(buffer, id, node.IsLeaf, node.Items, start, end);
             BinaryPrimitives.WriteUInt32LittleEndian(buffer[12..], (uint)(count - 1));
@@ -154,11 +154,20 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
 
     /// <summary>
     /// Returns the end of the page that begins with the item at <paramref name="start"/>. If the remaining items fit, it takes
-    /// all of them. Otherwise it stops at the fill limit, with at least two items on each side.
+    /// all of them. Otherwise it stops at the fill limit, with at least two items on each side. A large value gets a leaf of its
+    /// own if that wastes no page: it then fits into smaller gaps, and is not copied when its neighbour is deleted.
     /// </summary>
     private int SplitPoint(BoltNode node, int start, out long size)
     {
         ReadOnlySpan<BoltNode.Item> items = System.Runtime.InteropServices.CollectionsMarshal.AsSpan(node.Items);
+        if (node.IsLeaf && items[start..] is [{ Size: var first }, { Size: var second }, ..]
+            && PagesFor(Page.HeaderSize + first) + PagesFor(Page.HeaderSize + second)
+                <= PagesFor((long)Page.HeaderSize + first + second))
+        {
+            size = Page.HeaderSize + first;
+            return start + 1;
+        }
+
         long pageSize = transaction.PageSize - PageChecksums.Size;
         long full = (long)(pageSize * fill);
         size = Page.HeaderSize;
@@ -188,6 +197,8 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
 
         return items.Length;
     }
+
+    private long PagesFor(long size) => (size + PageChecksums.Size + transaction.PageSize - 1) / transaction.PageSize;
 
     /// <summary>Merges children that have lost items and become too small, from the leaves up.</summary>
     private void MergeChildren(BoltNode node)

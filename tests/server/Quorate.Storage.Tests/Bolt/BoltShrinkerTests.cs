@@ -52,6 +52,28 @@ public sealed class BoltShrinkerTests
         Assert.InRange(file.Length, database.Size, 1 << 20);
     }
 
+    [Fact]
+    public void A_defragmentation_of_values_that_fill_most_of_a_page_rewrites_only_those_that_have_to_move()
+    {
+        const int Count = 4000;
+        using BoltDatabase database = BoltDatabase.Open(new SimulatedDisk(1).Mount(), "/db", s_options);
+        int[] keys = [.. Enumerable.Range(0, Count)];
+        Write(database, bucket => Array.ForEach(keys, key => bucket.Put(Key(key), new byte[3000])));
+        new Random(1).Shuffle(keys);
+        Write(database, bucket => Array.ForEach(keys[..(Count / 2)], key => bucket.Delete(Key(key))));
+        int rewritten = 0;
+        database.Committing += changes => rewritten += changes.Freed.Count;
+
+        var shrinker = new BoltShrinker(database);
+        for (int steps = 0; shrinker.StepThoroughly(512); steps++)
+        {
+            Assert.InRange(steps, 0, 1000);
+        }
+
+        Assert.InRange(database.Size / database.PageSize, Count / 2, (Count / 2) + 100);
+        Assert.InRange(rewritten, Count / 5, Count / 3);
+    }
+
     [Theory]
     [InlineData(256, 256)]
     [InlineData(10, 3_000)]
