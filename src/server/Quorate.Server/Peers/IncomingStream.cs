@@ -14,15 +14,19 @@ internal sealed class IncomingStream : IDisposable
     private const int MaxKeptBuffer = 2 * 1024 * 1024;
 
     private readonly CancellationTokenSource _ended;
+    private readonly CancellationTokenRegistration _stopping;
     private readonly HttpMessageInvoker _client;
     private readonly TimeSpan _timeout;
 
     /// <param name="settings">The handler of all other requests to peers.</param>
     /// <param name="timeout">How long the peer may be silent.</param>
-    public IncomingStream(SocketsHttpHandler settings, TimeSpan timeout, CancellationToken stopped)
+    public IncomingStream(SocketsHttpHandler settings, TimeSpan timeout, TimeProvider time, CancellationToken stopped)
     {
         _timeout = timeout;
-        _ended = CancellationTokenSource.CreateLinkedTokenSource(stopped);
+
+        // A handshake has longer than a read. Abandoning it early would only add to the work of a busy peer.
+        _ended = new CancellationTokenSource(settings.ConnectTimeout > timeout ? settings.ConnectTimeout : timeout, time);
+        _stopping = stopped.Register(_ended.Cancel);
         CancellationToken ended = _ended.Token;
         _client = new HttpMessageInvoker(new SocketsHttpHandler
         {
@@ -31,6 +35,7 @@ internal sealed class IncomingStream : IDisposable
                 // Closing the connection is the only way to end a blocking read.
                 Stream connection = await settings.ConnectCallback!(context, cancellation).ConfigureAwait(false);
                 ended.Register(connection.Dispose);
+                _ended.CancelAfter(timeout);
                 return connection;
             },
             ConnectTimeout = settings.ConnectTimeout,
@@ -53,7 +58,6 @@ internal sealed class IncomingStream : IDisposable
     public Task<HttpResponseMessage> OpenAsync(HttpRequestMessage request)
     {
         request.Options.Set(BlockingSocketStream.IsWanted, true);
-        _ended.CancelAfter(_timeout);
         return _client.SendAsync(request, _ended.Token);
     }
 
@@ -63,6 +67,7 @@ internal sealed class IncomingStream : IDisposable
 
     public void Dispose()
     {
+        _stopping.Dispose();
         _ended.Cancel();
         _ended.Dispose();
         _client.Dispose();

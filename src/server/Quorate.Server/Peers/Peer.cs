@@ -402,7 +402,8 @@ internal sealed class Peer : IAsyncDisposable
         using HttpRequestMessage request = _transport.Request(HttpMethod.Get,
             $"{url}/raft/stream/{name}/{_transport.Identity.Id:x}");
         request.Headers.TryAddWithoutValidation(PeerHeaders.RaftTo, Id.ToString("x"));
-        using var stream = new IncomingStream(_transport.Connections, _transport.ReadTimeout, _stopped.Token);
+        using var stream =
+            new IncomingStream(_transport.Connections, _transport.ReadTimeout, TimeProvider.System, _stopped.Token);
         using HttpResponseMessage response = await stream.OpenAsync(request).ConfigureAwait(false);
         Check(response, HttpStatusCode.OK, removed: HttpStatusCode.Gone);
         SetActive();
