@@ -109,7 +109,7 @@ public sealed class SupervisorTests
             }, Cancellation);
             using Mvcc.Watching.WatchStream stream = server.Member.Watches.Open();
             stream.Create(new Protocol.WatchCreateRequest());
-            server.Member.Watches.Append(2, [null!]);
+            server.Member.Watches.Append(2, [null!, null!]);
             string reason = await server.Stopped.WaitAsync(TimeSpan.FromMinutes(1), Cancellation);
             Assert.Equal(Assert.IsType<NullReferenceException>(server.Failure).Message, reason);
         }
