@@ -17,6 +17,12 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     /// <summary>How long after their last write clients still count as writing. It is also the longest pause.</summary>
     private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(1);
 
+    /// <summary>What an urgent job pauses for each write. From about 1,300 writes a second, that is the whole pause.</summary>
+    private static readonly TimeSpan s_pausePerWrite = TimeSpan.FromMilliseconds(0.5);
+
+    /// <summary>A longer step shows that the disk has little to spare.</summary>
+    private static readonly TimeSpan s_slowStep = TimeSpan.FromMilliseconds(50);
+
     private long _revision = keyspace.Revision;
     private long _began = time.GetTimestamp();
     private long _ended = time.GetTimestamp();
@@ -28,6 +34,9 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
 
     /// <summary>The rest of the pause; zero or less if the next step may begin.</summary>
     public TimeSpan DueIn => _pause - time.GetElapsedTime(_ended);
+
+    /// <summary>Whether an operator waits for the job. It then pauses less while writes are few and the disk keeps up.</summary>
+    internal bool IsUrgent { get; init; }
 
     /// <summary>Begins a step and returns true, unless the pause still lasts.</summary>
     public bool TryBegin()
@@ -41,7 +50,8 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     public TimeSpan End(TimeSpan least = default)
     {
         _ended = time.GetTimestamp();
-        if (keyspace.Revision != _revision)
+        long writes = keyspace.Revision - _revision;
+        if (writes != 0)
         {
             (_revision, _written) = (keyspace.Revision, _ended);
         }
@@ -49,6 +59,7 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
         TimeSpan step = time.GetElapsedTime(_began, _ended) - _waited;
         bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet;
         long owed = isBusy ? Math.Min((PausePerStep * step.Ticks) - _waited.Ticks, s_quiet.Ticks) : 0;
+        owed = IsUrgent && step < s_slowStep ? Math.Min(owed, writes * s_pausePerWrite.Ticks) : owed;
         (_pause, _waited) = (TimeSpan.FromTicks(Math.Max(least.Ticks, owed)), TimeSpan.Zero);
         return step;
     }

@@ -5,6 +5,27 @@ namespace Quorate.Mvcc.Tests;
 
 public sealed class BackgroundPaceTests
 {
+    [Theory]
+    [InlineData(10, 2, 1)]
+    [InlineData(10, 100, 20)]
+    [InlineData(60, 2, 120)]
+    public void An_urgent_job_pauses_less_if_writes_are_few_and_steps_are_quick(int step, int writes, int pause)
+    {
+        var time = new FakeTimeProvider();
+        using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db");
+        var pace = new BackgroundPace(store.Keyspace, time) { IsUrgent = true };
+        Assert.True(pace.TryBegin());
+        for (int count = 0; count < writes; count++)
+        {
+            store.Put("key", "value");
+        }
+
+        time.Advance(TimeSpan.FromMilliseconds(step));
+        pace.End();
+
+        Assert.Equal(pause, pace.DueIn.TotalMilliseconds);
+    }
+
     /// <summary>Each step works for 10 ms. The free steps at the beginning must not be paid for later.</summary>
     [Theory]
     [InlineData(0, 20)]

@@ -95,7 +95,7 @@ public sealed class LargeDeletionTests : IDisposable
         var hub = new WatchHub(_store.Keyspace) { Supervisor = supervisor };
         using WatchStream stream = hub.Open();
         stream.Create(new WatchCreateRequest { Key = Bytes("k") });
-        hub.Append(2, [null!]);
+        hub.Append(2, [null!, null!]);
         Assert.Throws<NullReferenceException>(hub.Dispatch);
 
         hub.Append(3, [new Change("k"u8.ToArray(), null, 0)]);

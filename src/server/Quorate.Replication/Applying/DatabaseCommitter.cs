@@ -60,7 +60,7 @@ internal sealed class DatabaseCommitter : Worker
         _keyspace = keyspace;
         _steps = new BackgroundPace(keyspace, options.Time);
         _compactionSteps = new BackgroundPace(keyspace, options.Time);
-        _defragmentationSteps = new BackgroundPace(keyspace, options.Time);
+        _defragmentationSteps = new BackgroundPace(keyspace, options.Time) { IsUrgent = true };
         _snapshots = snapshots;
         _options = options;
         _log = log;
