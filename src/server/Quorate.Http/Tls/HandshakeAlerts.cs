@@ -22,7 +22,7 @@ internal static unsafe class HandshakeAlerts
     private const int BadCertificate = 28;
 
     /// <summary>
-    /// Installs <see cref="TlsAttempt.Verify"/>. The stream must not allow resumption, so that it has its own OpenSSL context.
+    /// Installs <see cref="TlsAttempt.Verify"/>, and withholds the session tickets of TLS 1.3, which would bypass it.
     /// </summary>
     /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
     public static bool TryInstall(SslStream? stream)
@@ -42,6 +42,7 @@ internal static unsafe class HandshakeAlerts
         ((delegate* unmanaged<nint, nint, nint, void>)OpenSsl.Function("SSL_CTX_set_cert_verify_callback"))(
             Get("SSL_get_SSL_CTX", connection), (nint)callback, 0);
         ((delegate* unmanaged<nint, int, nint, void>)OpenSsl.Function("SSL_set_verify"))(connection, RequireCertificate, 0);
+        ((delegate* unmanaged<nint, nuint, int>)OpenSsl.Function("SSL_set_num_tickets"))(connection, 0);
         GC.KeepAlive(handle);
         return true;
     }
