@@ -22,7 +22,7 @@ internal static unsafe class HandshakeAlerts
     private const int BadCertificate = 28;
 
     /// <summary>
-    /// Installs <see cref="TlsAttempt.Verify"/>, and withholds the session tickets of TLS 1.3, which would bypass it.
+    /// Installs <see cref="TlsAttempt.Verify"/>, and turns off the resumption of sessions, which would bypass it.
     /// </summary>
     /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
     public static bool TryInstall(SslStream? stream)
@@ -42,9 +42,23 @@ internal static unsafe class HandshakeAlerts
         ((delegate* unmanaged<nint, nint, nint, void>)OpenSsl.Function("SSL_CTX_set_cert_verify_callback"))(
             Get("SSL_get_SSL_CTX", connection), (nint)callback, 0);
         ((delegate* unmanaged<nint, int, nint, void>)OpenSsl.Function("SSL_set_verify"))(connection, RequireCertificate, 0);
-        ((delegate* unmanaged<nint, nuint, int>)OpenSsl.Function("SSL_set_num_tickets"))(connection, 0);
+        ForbidResumption(connection);
         GC.KeepAlive(handle);
         return true;
+    }
+
+    /// <summary>
+    /// The connections of a port share a context. Its first ones may already have promised a TLS 1.2 ticket, but by the time that
+    /// a client has one, the context ignores tickets.
+    /// </summary>
+    private static void ForbidResumption(nint connection)
+    {
+        // SSL_OP_NO_TICKET, SSL_CTRL_SET_SESS_CACHE_MODE and SSL_SESS_CACHE_OFF.
+        const int NoTicket = 0x4000, SetCacheMode = 44, Off = 0;
+        nint context = Get("SSL_get_SSL_CTX", connection);
+        ((delegate* unmanaged<nint, ulong, ulong>)OpenSsl.Function("SSL_CTX_set_options"))(context, NoTicket);
+        ((delegate* unmanaged<nint, int, nint, nint, nint>)OpenSsl.Function("SSL_CTX_ctrl"))(context, SetCacheMode, Off, 0);
+        ((delegate* unmanaged<nint, nuint, int>)OpenSsl.Function("SSL_set_num_tickets"))(connection, 0);
     }
 
     [UnmanagedCallersOnly]

@@ -1,7 +1,6 @@
 using System.IO.Pipelines;
 using System.Net;
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
@@ -33,7 +32,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
 
-    /// <summary>In bytes. In these cases .NET may give each connection an OpenSSL context of its own.</summary>
+    /// <summary>In bytes: a client's certificates, or the OpenSSL context that a list of suites gives each connection.</summary>
     private int ContextSize => tls.DemandsCertificate || _suites.Count > 0 ? 20 << 10 : 0;
 
     public void Guard(ListenOptions endpoint)
@@ -108,10 +107,9 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             CertificateChainPolicy = tls.DemandsCertificate ? tls.Trust.CreatePolicy() : null,
 
             // Do not resume sessions with client certificates: a resumed session lacks the intermediate certificates, which are
-            // needed to verify the client again. But only with this setting does .NET share an OpenSSL context. In TLS 1.3,
-            // HandshakeAlerts comes early enough to withhold the tickets.
-            AllowTlsResume = !tls.DemandsCertificate || (OpenSslConnection.IsAvailable
-                && (context.ClientHelloInfo.SslProtocols & TlsVersions.Available(tls.Protocols)).HasFlag(SslProtocols.Tls13)),
+            // needed to verify the client again. But only with this setting does .NET share an OpenSSL context, so
+            // HandshakeAlerts turns resumption off where it can.
+            AllowTlsResume = !tls.DemandsCertificate || OpenSslConnection.IsAvailable,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
                 IsAccepted(attempt, certificate is X509Certificate2 leaf ? CertificateTrust.Sent(leaf, chain!) : [], chain),
         };
