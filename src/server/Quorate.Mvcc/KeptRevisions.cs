@@ -5,7 +5,7 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// The revisions that a compaction keeps, in the order of the rows. Looking up each row's key instead would miss the processor's
-/// cache at every level of a large index. It takes 12 bytes per key, in sorted runs that are merged and freed as the rows pass.
+/// cache at every level of a large index. It takes 12 bytes per key, in sorted runs that are merged as the rows pass.
 /// </summary>
 /// <param name="at">The revision of the compaction.</param>
 internal sealed class KeptRevisions(KeyIndexView index, long at)

@@ -28,6 +28,9 @@ internal static class IdleMemory
 
     private const int TicksPerRound = 5;
 
+    /// <summary>A load that keeps regrowing the heap is interrupted at most once in this many rounds.</summary>
+    private const int QuietRounds = 12;
+
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(2);
 
     /// <summary>Releases once after the start, then whenever the process has grown and is quiet.</summary>
@@ -35,15 +38,16 @@ internal static class IdleMemory
     {
         await Task.Delay(s_tick, stop).ConfigureAwait(false);
         long whenQuiet = Compact(MostManaged), whenIdle = Math.Min(whenQuiet, MostManaged);
-        while (true)
+        for (long round = 0, nextQuiet = 0; ; round++)
         {
             long allocated = await CollectYoungAsync(stop).ConfigureAwait(false);
             if (allocated < IdleAllocations && HasGrown(whenIdle))
             {
                 whenQuiet = whenIdle = await CollectAllAsync(MostManaged, stop).ConfigureAwait(false);
             }
-            else if (allocated < QuietAllocations && HasGrown(whenQuiet))
+            else if (allocated < QuietAllocations && round >= nextQuiet && HasGrown(whenQuiet))
             {
+                nextQuiet = round + QuietRounds;
                 whenQuiet = await CollectAllAsync(MostManagedInUse, stop).ConfigureAwait(false);
             }
         }
