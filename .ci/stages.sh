@@ -14,7 +14,7 @@ declare -A packages=(
   [docs]=python3
   [bench]="golang-go golang-etcd-server-dev"
   [end-to-end]="curl iproute2 openssl python3"
-  [release]="curl iproute2 jq lintian openssl systemd unzip"
+  [release]="buildah curl iproute2 lintian openssl systemd unzip"
 )
 
 # The tests of real processes leave the processors idle much of the time. The stages that only compute, and whose results do not
