@@ -54,7 +54,7 @@ install_member() {
 }
 
 change_release() { # change_release RELEASE PAGE HEADING
-  local before files='ls -l /etc/quorate; md5sum /etc/quorate/*'
+  local before files='ls -l /etc/quorate/*.*; md5sum /etc/quorate/*.*'
   release=$1
   step "change to $(version_of "$release"), without a terminal"
   before=$(guest "$files")
