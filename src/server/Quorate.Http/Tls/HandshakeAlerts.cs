@@ -48,8 +48,8 @@ internal static unsafe class HandshakeAlerts
     }
 
     /// <summary>
-    /// The connections of a port share a context. Its first ones may already have promised a TLS 1.2 ticket, but by the time that
-    /// a client has one, the context ignores tickets.
+    /// The first connections of a shared context may already have promised a TLS 1.2 ticket. But by the time that a client has
+    /// one, the context ignores tickets.
     /// </summary>
     private static void ForbidResumption(nint connection)
     {

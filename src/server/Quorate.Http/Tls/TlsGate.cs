@@ -32,7 +32,13 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
 
-    /// <summary>In bytes: a client's certificates, or the OpenSSL context that a list of suites gives each connection.</summary>
+    /// <summary>
+    /// Whether clients with certificates may share an OpenSSL context. .NET has one for each server certificate in the process,
+    /// and <see cref="HandshakeAlerts"/> changes it. So no other listener may resume sessions with the same certificate.
+    /// </summary>
+    public bool SharesContext { get; init; }
+
+    /// <summary>In bytes. In these cases .NET may give each connection an OpenSSL context of its own.</summary>
     private int ContextSize => tls.DemandsCertificate || _suites.Count > 0 ? 20 << 10 : 0;
 
     public void Guard(ListenOptions endpoint)
@@ -109,7 +115,7 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             // Do not resume sessions with client certificates: a resumed session lacks the intermediate certificates, which are
             // needed to verify the client again. But only with this setting does .NET share an OpenSSL context, so
             // HandshakeAlerts turns resumption off where it can.
-            AllowTlsResume = !tls.DemandsCertificate || OpenSslConnection.IsAvailable,
+            AllowTlsResume = !tls.DemandsCertificate || (SharesContext && OpenSslConnection.IsAvailable),
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
                 IsAccepted(attempt, certificate is X509Certificate2 leaf ? CertificateTrust.Sent(leaf, chain!) : [], chain),
         };

@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
@@ -36,7 +37,7 @@ public sealed partial class EtcdServer
         try
         {
             // Prepare the client listeners while the peer listeners start: each takes as long as everything before.
-            serveClients = PrepareClients(listeners, tls.Clients);
+            serveClients = PrepareClients(listeners, tls);
         }
         finally
         {
@@ -106,10 +107,13 @@ public sealed partial class EtcdServer
 
     /// <summary>Creates the client listeners while the member is still starting, which saves time.</summary>
     /// <returns>A function that starts them.</returns>
-    private Func<Task> PrepareClients(HttpListeners listeners, TlsFiles tls)
+    private Func<Task> PrepareClients(HttpListeners listeners, TlsSettings tls)
     {
         IReadOnlyList<EtcdUrl> http = _options.Member.ListenClientHttpUrls.Value;
-        var gate = new TlsGate(tls, "client", checksAddress: false, _log);
+        var gate = new TlsGate(tls.Clients, "client", checksAddress: false, _log)
+        {
+            SharesContext = ProcessGuard.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
+        };
         if (ServesDiagnostics)
         {
             _log.Info("pprof is enabled", ("path", DiagnosticPages.Root));

@@ -172,6 +172,29 @@ public sealed class CertificateTableTests : IDisposable
         Assert.False(_issuer.Pending(), "somebody asked for the certificate of an authority");
     }
 
+    /// <summary>A resumed session would lack the client's intermediates. Both ports have the same server certificate.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2379, "--client-cert-auth=false", "--trusted-ca-file=")]
+    [InlineData(2380, "--peer-client-cert-auth=false", "--peer-trusted-ca-file=")]
+    public async Task Only_a_port_that_demands_no_certificate_resumes_sessions(int openPort, params string[] flags)
+    {
+        await using RunningProgram member = StartMember("", $"one=https://{_host.Address}:2380", flags);
+        await member.PrintedAsync("ready to serve client requests");
+        foreach ((int port, int minor) in ((int, int)[])[(2379, 2), (2380, 2), (2379, 3), (2380, 3)])
+        {
+            string connect = $@"printf 'GET /version HTTP/1.0\r\n\r\n' | openssl s_client -ign_eof -tls1_{minor} "
+                + $"-bind {_host.Address}:0 -connect {_host.Address}:{port} -cert \"$1\" -key \"$2\"";
+            string script = $"{connect} -sess_out \"$0\"; [ ! -s \"$0\" ] || {connect} -sess_in \"$0\"; true";
+
+            string output = await Command.OutputAsync("sh",
+                ["-c", script, Path.Combine(_directory, $"{port}-{minor}"), CertFile(_kinds.All[0]), KeyFile(_kinds.All[0])]);
+
+            Assert.Contains("etcdserver", output);
+            Assert.Equal((port, port == openPort), (port, output.Contains("Reused, TLS", StringComparison.Ordinal)));
+        }
+    }
+
     /// <summary>The CA names of all seeds must fit into one handshake message, which limits a run to about 2,000.</summary>
     [Fact]
     [Interop]

@@ -2,7 +2,6 @@ using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Http.Tls;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Tests.Security;
@@ -118,43 +117,6 @@ public sealed class ClientTlsTests : IDisposable
 
         Assert.Equal([_authority.Certificate.Subject], named);
         Assert.Equal(following.Select(each => each.Subject), sent);
-    }
-
-    /// <summary>A resumed session would lack the client's intermediate certificates.</summary>
-    [Theory]
-    [LinuxOnly]
-    [InlineData(SslProtocols.Tls12, true)]
-    [InlineData(SslProtocols.Tls13, true)]
-    [InlineData(SslProtocols.Tls13, false)]
-    public async Task Sessions_are_resumed_only_without_client_certificates(SslProtocols protocol, bool demandsCertificate)
-    {
-        CancellationToken cancellation = TestContext.Current.CancellationToken;
-        using X509Certificate2 known = _authority.Sign("known");
-        await using RunningServer server = await StartAsync(demandsCertificate ? [$"--trusted-ca-file={_authority.CaFile}"] : []);
-        var options = new SslClientAuthenticationOptions
-        {
-            // .NET caches no sessions for IP addresses.
-            TargetHost = "member.example",
-            EnabledSslProtocols = protocol,
-            ClientCertificateContext = SslStreamCertificateContext.Create(known, [], offline: true),
-            RemoteCertificateValidationCallback = (_, _, _, _) => true,
-        };
-
-        foreach (bool isResumed in (bool[])[false, !demandsCertificate])
-        {
-            using var socket = new TcpClient();
-            await socket.ConnectAsync(_place.Address, _place.ClientPort, cancellation);
-            await using var stream = new SslStream(socket.GetStream());
-            await stream.AuthenticateAsClientAsync(options, cancellation);
-            await stream.WriteAsync("GET /version HTTP/1.1\r\nHost: x\r\n\r\n"u8.ToArray(), cancellation);
-            await stream.ReadExactlyAsync(new byte[1], cancellation);
-            Assert.Equal(isResumed, IsResumed(stream));
-            await stream.ShutdownAsync();
-        }
-
-        static unsafe bool IsResumed(SslStream stream) =>
-            ((delegate* unmanaged<nint, int>)OpenSsl.Function("SSL_session_reused"))(
-                OpenSslConnection.Of(stream)!.DangerousGetHandle()) == 1;
     }
 
     [Fact]
