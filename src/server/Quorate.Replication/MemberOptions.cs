@@ -38,6 +38,9 @@ public sealed record MemberOptions
 
     internal SharedSettings SharedSettings { get; init; }
 
+    /// <summary>Whether all data directories beside its own are earlier or later ones of this member.</summary>
+    internal bool FencesSiblings { get; init; }
+
     /// <summary>Gets the member's peer URLs from its data, before it serves anybody. It throws to refuse the start.</summary>
     internal Action<IReadOnlyList<string>>? CheckStoredPeerUrls { get; init; }
 

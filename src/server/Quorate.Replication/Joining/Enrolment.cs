@@ -60,6 +60,11 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
         List<(ClusterMember Voter, RemoteCluster Answer)> voters =
             await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
+        if (options.FencesSiblings)
+        {
+            new SiblingDirectories(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
+        }
+
         start = await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
         (string, object?) cluster = ("cluster-id", listing.ClusterId.ToString("x"));
         if (own is null)

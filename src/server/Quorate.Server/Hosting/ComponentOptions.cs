@@ -23,6 +23,7 @@ internal static class ComponentOptions
         Name = options.Name,
         DataDirectory = options.DataDirectory,
         WalDirectory = options.Member.WalDir.Value,
+        FencesSiblings = options.Member.FenceSiblingDataDirs.Value,
         PeerUrls = options.Clustering.AdvertisePeerUrls.Texts,
         ClientUrls = options.Clustering.AdvertiseClientUrls.Texts,
         InitialCluster = InitialMembers(options, isInitialized),

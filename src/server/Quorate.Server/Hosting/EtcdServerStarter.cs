@@ -4,7 +4,6 @@ using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Replication.Joining;
-using Quorate.Replication.Starting;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
@@ -159,9 +158,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         _audit = null;
         try
         {
-            if (options.Member.FenceSiblingDataDirs.Value)
+            if (settings.FencesSiblings)
             {
-                new SiblingDirectories(settings, log).Fence();
+                new SiblingDirectories(settings).Fence();
             }
 
             guard.Record();

@@ -100,8 +100,12 @@ public sealed class KubernetesManifestTests : IDisposable
         await ExecAsync("etcdctl", "put", "greeting", "hello");
         Dictionary<string, string> founded = await IdsAsync();
 
+        // A wrong folder stops a rollout at its first pod, which keeps its ID.
         await pods.DeleteAsync("etcd-1");
-        await StartAsync(1);
+        await UseFolderAsync("wrong", 1);
+        await pods.LogsAsync("etcd-1", "has the cluster's data in /var/lib/etcd/data");
+        await pods.DeleteAsync("etcd-1");
+        await UseFolderAsync("data", 1);
         await ReadyAsync(0, 1, 2);
         Assert.Equal(founded, await IdsAsync());
 

@@ -21,14 +21,24 @@ public sealed class SiblingDirectoryTests : IDisposable
         await RunAsync("new");
     }
 
-    [Fact]
-    public async Task A_directory_that_joined_without_the_flag_is_fenced_too()
+    [Theory]
+    [InlineData("founded-0-1", false, true)]
+    [InlineData("restored-1-2", false, true)]
+    [InlineData("restored-1-0", false, false)]
+    [InlineData("recovered-1-2", false, true)]
+    [InlineData("recovered-1-2", true, false)]
+    public async Task A_directory_without_a_mark_is_fenced_unless_it_awaits_its_start(string lineage, bool isNewer, bool isFenced)
     {
-        await RunAsync("old", fences: false);
-        File.WriteAllText($"{_volume}/old/member/joined-version", "3.7\n");
-        await RunAsync("new");
+        if (isNewer)
+        {
+            await RunAsync("own");
+        }
 
-        await AssertSupersededAsync("old", fences: false);
+        Directory.CreateDirectory($"{_volume}/other/member");
+        File.WriteAllText($"{_volume}/other/member/history", $"{lineage}\n");
+        await RunAsync("own");
+
+        Assert.Equal(isFenced, File.ReadAllText($"{_volume}/other/member/history").Contains("was superseded"));
     }
 
     [Fact]

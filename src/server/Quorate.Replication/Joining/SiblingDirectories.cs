@@ -1,0 +1,92 @@
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
+using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// The other data directories on a volume that belongs to one member. After a restore into a new directory, the previous one
+/// still has the old cluster, and reverted settings would start it on all members at once, with no peer left to object.
+/// </summary>
+internal sealed class SiblingDirectories(MemberOptions options)
+{
+    private readonly IFileSystem _files = options.Files;
+    private readonly MemberLog _log = new(options.Log);
+    private readonly string _own = Path.TrimEndingDirectorySeparator(Path.GetFullPath(options.DataDirectory));
+
+    /// <summary>
+    /// Gives one of the <see cref="Fences"/> to each sibling in which a member has run. Call it only once the member belongs to a
+    /// cluster, so that a mistyped directory fences nothing. Failures are logged, since a member must start on a full disk.
+    /// </summary>
+    public void Fence() => Attempt(_own, () =>
+    {
+        // A new mark at each start tells this directory from its copies, and recognizes it behind a link or a second mount.
+        string mark = $"{options.Random.NextInt64():x16}";
+        bool isFirstStart = !_files.FileExists(MarkPath(_own));
+        _files.WriteLines(MarkPath(_own), mark);
+        foreach (string sibling in List())
+        {
+            Attempt(sibling, () => Fence(sibling, mark, isFirstStart));
+        }
+    });
+
+    /// <summary>
+    /// Throws if an empty member has the data of this cluster in a sibling. A rollout with a wrong directory would otherwise
+    /// replace every member, and fence the right directories.
+    /// </summary>
+    public void CheckJoin(IEnumerable<Lineage?> cluster)
+    {
+        foreach (string sibling in List().Where(path => path != _own))
+        {
+            var file = new LineageFile(_files, $"{sibling}/member");
+            if (file.Read() is { IsComplete: true } lineage && cluster.Contains(lineage) && file.ReadFence() is null)
+            {
+                throw new BootstrapException($"{_own} is empty, but this member has the cluster's data in {sibling}")
+                {
+                    Advice = $"start it with {sibling} (dataFolder in the Helm chart). If that data is damaged, move it off "
+                        + "this volume",
+                };
+            }
+        }
+    }
+
+    private static string MarkPath(string directory) => $"{directory}/member/last-start";
+
+    private IEnumerable<string> List() =>
+        Path.GetDirectoryName(_own) is { } parent ? _files.List(parent).Select(name => Path.Combine(parent, name)) : [];
+
+    private void Fence(string sibling, string ownMark, bool isFirstStart)
+    {
+        string? mark = _files.ReadLines(MarkPath(sibling)).FirstOrDefault();
+        var lineage = new LineageFile(_files, $"{sibling}/member");
+
+        // A directory that awaits its first start must stay usable, and one that ran without the flag has no mark. A lineage is
+        // completed by running, except that of a recovery, which is spared if it appeared after this directory's first start.
+        bool hasRun = mark is not null || new VersionFile(options with { DataDirectory = sibling }).Read() is not null
+            || (lineage.Read() is { IsComplete: true } known && (isFirstStart || known.Origin != LineageOrigin.Recovered));
+        if (!hasRun || mark == ownMark || lineage.ReadFence() is not null)
+        {
+            return;
+        }
+
+        _files.WriteLines(lineage.Path, $"{lineage.Read()}",
+            $"start this member with {_own} (dataFolder in the Helm chart). To return to the old data on purpose, stop all "
+            + $"members, and copy it into a new directory with `etcdutl recover {sibling}`",
+            $"the data directory {sibling} was superseded by {_own}");
+        _log.Info("fenced a superseded data directory", ("path", sibling));
+    }
+
+    private void Attempt(string path, Action action)
+    {
+        try
+        {
+            action();
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            _log.Error("failed to fence superseded data directories; the next start tries again", ("path", path),
+                ("error", error.Message));
+        }
+    }
+}
