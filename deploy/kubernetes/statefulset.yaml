@@ -121,26 +121,26 @@ spec:
             - name: metrics
               containerPort: 2381
           # A start may take half an hour. A member that waits to join is alive, but not ready.
-          startupProbe:
-            httpGet:
-              path: /livez
-              port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 900
           livenessProbe:
+            failureThreshold: 6
             httpGet:
               path: /livez
               port: metrics
             periodSeconds: 10
             timeoutSeconds: 10
-            failureThreshold: 6
           readinessProbe:
             httpGet:
               path: /readyz
               port: metrics
             periodSeconds: 2
             timeoutSeconds: 5
+          startupProbe:
+            failureThreshold: 900
+            httpGet:
+              path: /livez
+              port: metrics
+            periodSeconds: 2
+            timeoutSeconds: 2
           resources:
             limits:
               memory: 1Gi

@@ -41,6 +41,11 @@ quotaBytes: "2147483648"
 # More flags for etcd, such as [--log-level=warn].
 extraFlags: []
 
+# Fields that replace those of the members' probes, such as timeoutSeconds.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
 # even: a node gets a second member only when every node has one. required: never. preferred: whenever no other node fits.
 spread: even
 # More constraints for the members. Their label app.kubernetes.io/name is the name of the release.

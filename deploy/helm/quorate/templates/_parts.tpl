@@ -68,6 +68,12 @@ securityContext:
   {{- include "quorate.override" (list $fields .Values.securityContext) | nindent 2 }}
 {{- end }}
 
+{{- define "quorate.probes" -}}
+startupProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 900}
+livenessProbe: {httpGet: {path: /livez, port: metrics}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
+readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, timeoutSeconds: 5}
+{{- end }}
+
 {{- define "quorate.variables" -}}
 - name: NAMESPACE
   valueFrom:

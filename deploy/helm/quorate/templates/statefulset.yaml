@@ -118,26 +118,10 @@ spec:
             - name: metrics
               containerPort: 2381
           # A start may take half an hour. A member that waits to join is alive, but not ready.
-          startupProbe:
-            httpGet:
-              path: /livez
-              port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 2
-            failureThreshold: 900
-          livenessProbe:
-            httpGet:
-              path: /livez
-              port: metrics
-            periodSeconds: 10
-            timeoutSeconds: 10
-            failureThreshold: 6
-          readinessProbe:
-            httpGet:
-              path: /readyz
-              port: metrics
-            periodSeconds: 2
-            timeoutSeconds: 5
+          {{- range $name, $probe := include "quorate.probes" . | fromYaml }}
+          {{ $name }}:
+            {{- include "quorate.override" (list $probe (index $.Values $name)) | nindent 12 }}
+          {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:

@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Tests the values of the Helm chart that apply to all of its pods.</summary>
+/// <summary>Tests the values of the Helm chart that customize its pods.</summary>
 [Interop]
 public sealed class ChartValueTests
 {
@@ -39,6 +39,11 @@ public sealed class ChartValueTests
     public async Task For_OpenShift_no_pod_names_a_user_or_a_group(string template) => Assert.Equal(
         """{"fsGroupChangePolicy":"OnRootMismatch","runAsNonRoot":true,"seccompProfile":{"type":"RuntimeDefault"}}""",
         (await RenderAsync(template, "openShift=true")).PodSpec["securityContext"]!.ToJsonString());
+
+    [Fact]
+    public async Task A_field_of_a_probe_can_be_changed_alone() => Assert.Equal(
+        """{"httpGet":{"path":"/readyz","port":"metrics"},"periodSeconds":2,"timeoutSeconds":30}""",
+        (await RenderAsync("statefulset", "readinessProbe.timeoutSeconds=30")).Container["readinessProbe"]!.ToJsonString());
 
     /// <summary>"helm upgrade --reuse-values" passes only the values that the earlier chart had.</summary>
     [Theory]
