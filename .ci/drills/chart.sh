@@ -111,7 +111,7 @@ retire_the_old_CAs() { # This follows a restart of all members, which otherwise 
   kill $!
   manual Install 4
   for number in 0 1 2; do
-    profile=old wait_for prints certificate member $number get key
+    profile=old wait_for prints 'remote error: tls' member $number get key
   done
   check 3
 }

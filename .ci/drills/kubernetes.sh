@@ -6,7 +6,7 @@ PATH=$kubernetes:$PATH
 export KUBECONFIG=$work/plane/etc/kubernetes/super-admin.conf KUBECACHEDIR=$work/cache
 guest_memory=3072 patience=1200
 # While an emulated guest is busy, its clock counts instructions. Its timeouts then do not depend on the load of this system.
-[ "$QUORATE_ACCELERATOR" != tcg ] || qemu_options=(-icount shift=0)
+[ "$QUORATE_ACCELERATOR" != tcg ] || qemu_options=(-icount shift=2)
 declare -gA pids
 
 prepare_node() {
