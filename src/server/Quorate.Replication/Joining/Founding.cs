@@ -77,7 +77,7 @@ internal static class Founding
 
     public static EtcdException NotYet(string reason) => new(StatusCode.Unavailable, reason);
 
-    private static EtcdException Refused(string reason) => new(StatusCode.FailedPrecondition, reason);
+    public static EtcdException Refused(string reason) => new(StatusCode.FailedPrecondition, reason);
 
     private static string? GetRefusalReason(Outcome<WaitingMember> outcome, WaitingMember own)
     {

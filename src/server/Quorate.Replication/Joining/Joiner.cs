@@ -246,6 +246,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
         try
         {
+            if (_options.FencesSiblings)
+            {
+                new SiblingDirectories(_options).CheckFounding();
+            }
+
             int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
                 : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
             voters = settings.Voters > 0 ? Math.Min(voters, settings.Voters) : voters;

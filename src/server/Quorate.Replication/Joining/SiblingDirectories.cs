@@ -37,19 +37,30 @@ internal sealed class SiblingDirectories(MemberOptions options)
     /// </summary>
     public void CheckJoin(IEnumerable<Lineage?> cluster)
     {
-        foreach (string sibling in List().Where(path => path != _own))
+        if (FindUnfenced(lineage => lineage.IsComplete && cluster.Contains(lineage)) is { } sibling)
         {
-            var file = new LineageFile(_files, $"{sibling}/member");
-            if (file.Read() is { IsComplete: true } lineage && cluster.Contains(lineage) && file.ReadFence() is null)
+            throw new BootstrapException($"{_own} is empty, but this member has the cluster's data in {sibling}")
             {
-                throw new BootstrapException($"{_own} is empty, but this member has the cluster's data in {sibling}")
-                {
-                    Advice = $"start it with {sibling} (dataFolder in the Helm chart). If that data is damaged, move it off "
-                        + "this volume",
-                };
-            }
+                Advice = AdviceFor(sibling),
+            };
         }
     }
+
+    /// <summary>Throws if a sibling has data, which a new, empty cluster would fence.</summary>
+    public void CheckFounding()
+    {
+        if (FindUnfenced(_ => true) is { } sibling)
+        {
+            throw Founding.Refused($"{options.Name} has data in {sibling}: {AdviceFor(sibling)}");
+        }
+    }
+
+    private static string AdviceFor(string sibling) => $"start it with {sibling} (dataFolder in the Helm chart). If that data is "
+        + "damaged or obsolete, or this member was removed, move it into a subfolder";
+
+    private string? FindUnfenced(Predicate<Lineage> matches) => List().FirstOrDefault(sibling =>
+        sibling != _own && new LineageFile(_files, $"{sibling}/member") is var file
+        && file.Read() is { } lineage && matches(lineage) && file.ReadFence() is null);
 
     private static string MarkPath(string directory) => $"{directory}/member/last-start";
 

@@ -40,6 +40,25 @@ public sealed class FoundingTests
     }
 
     [Fact]
+    [NotOnWindows]
+    public void A_member_that_would_fence_its_data_in_another_folder_does_not_initialize_a_cluster()
+    {
+        _cluster.Machines.ForEach(machine => machine.Adjust = options => options with { DataDirectory = "/volume/data" });
+        Task<Member>[] starts = StartAll();
+        _cluster.Wait(_joining.Found(_cluster[0]));
+        AssertOneCluster(starts);
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            machine.Stop();
+            machine.Adjust = options => options with { DataDirectory = "/volume/typo", FencesSiblings = true };
+        }
+
+        StartAll();
+
+        AssertRefused(_joining.Found(_cluster[0]), "a has data in /volume/data", isTransient: false);
+    }
+
+    [Fact]
     public void At_most_one_of_two_concurrent_cluster_init_requests_succeeds()
     {
         Task<Member>[] starts = StartAll();
