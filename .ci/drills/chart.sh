@@ -149,6 +149,7 @@ back_up_and_restore() {
   start_writer slow_client
   check 3
   wait_for prints unexpected k exec etcd-backup-0 -- etcdutl backup list /var/lib/backup/etcd
+  k wait "--timeout=${patience}s" --for=delete pod/etcd-rescue > /dev/null
   set_values '.rescue.enabled = true'
   manual Restore 1 etcd-rescue
   manual Restore 3

@@ -1,5 +1,7 @@
 using System.Collections;
 using System.Runtime.InteropServices;
+using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.CommandLine;
 
@@ -50,6 +52,11 @@ public static partial class ChildProcess
             all[name] = value;
         }
 
+        if (ProcessGuard.OwnsProcess)
+        {
+            InheritedSignals.KeepChildStatus();
+        }
+
         int error = Start(words, [.. all.Select(pair => $"{pair.Key}={pair.Value}")], hasInput, out int process);
         if (error != 0)
         {
@@ -59,9 +66,12 @@ public static partial class ChildProcess
         }
 
         int status;
-        while (WaitPid(process, out status, 0) < 0 && Marshal.GetLastPInvokeError() == Interrupted)
+        while (WaitPid(process, out status, 0) < 0)
         {
-            // Another signal has interrupted the call, so wait again.
+            if (Marshal.GetLastPInvokeError() != Interrupted)
+            {
+                return (ExitCodes.Error, $"wait: {Marshal.GetLastPInvokeErrorMessage()}");
+            }
         }
 
         int signal = status & 0x7f, code = (status >> 8) & 0xff;

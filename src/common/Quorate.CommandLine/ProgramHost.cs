@@ -20,6 +20,7 @@ internal static class ProgramHost
 
         StandardStreams.EnsureOpen();
         InheritedSignals.Prepare();
+        InitProcess.ExitOnUnhandledSignals();
         if (!SystemLibraries.AreFound())
         {
             return ExitCodes.Error;

@@ -3,13 +3,15 @@ using System.Runtime.InteropServices;
 namespace Quorate.Diagnostics.Processes;
 
 /// <summary>
-/// Treats stop signals that the parent left ignored as Go does. A script starts its background jobs with SIGINT ignored, and .NET
+/// Treats signals that the parent left ignored as Go does. A script starts its background jobs with SIGINT ignored, and .NET
 /// never handles such a signal. In Go it stays ignored only until the program asks for it, and SIGTERM is never ignored.
 /// </summary>
 internal static partial class InheritedSignals
 {
     private const int Interrupt = 2;
     private const int Terminate = 15;
+    private const int ChildOnLinux = 17;
+    private const int ChildOnMacOS = 20;
     private const int Default = 0;
     private const int Ignore = 1;
 
@@ -44,6 +46,12 @@ internal static partial class InheritedSignals
             _ = ExchangeAction(Interrupt, saved.Action, null);
         }
     }
+
+    /// <summary>
+    /// Leaves ended children to waitpid. If SIGCHLD is ignored, or in process 1, the kernel or .NET would discard their status.
+    /// .NET's Process cannot wait for a child afterwards.
+    /// </summary>
+    public static void KeepChildStatus() => _ = SetHandler(OperatingSystem.IsLinux() ? ChildOnLinux : ChildOnMacOS, Default);
 
     private static nint[] ActionOf(int signal)
     {

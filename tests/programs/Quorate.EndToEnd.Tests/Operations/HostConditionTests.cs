@@ -46,6 +46,17 @@ public sealed class HostConditionTests : IDisposable
         Assert.Equal(0, Convert.ToInt64(ignored.Split('\t')[1].Trim(), 16) & (1 << (Quit - 1)));
     }
 
+    [Fact]
+    [LinuxOnly]
+    public async Task A_lock_exits_with_the_code_of_its_command_although_SIGCHLD_is_ignored()
+    {
+        await using var member = RunningProgram.Start(Programs.Etcd, Flags(_host.ClientUrl));
+        await member.PrintedAsync("ready to serve");
+        await using var holder = RunningProgram.Start("bash", ["-c", "trap '' CHLD; exec \"$@\"", "bash", Programs.Etcdctl,
+            $"--endpoints={_host.ClientUrl}", "lock", "a", "--", "sh", "-c", "exit 7"]);
+        Assert.Equal(7, await holder.ExitAsync());
+    }
+
     /// <summary>The variable makes .NET report what it reports on a kernel without IPv6.</summary>
     [Fact]
     [Interop]
