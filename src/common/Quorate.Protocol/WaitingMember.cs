@@ -23,6 +23,12 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     /// <summary>What has kept the member from joining for some seconds, and the remedy; otherwise null.</summary>
     public string? Problem { get; init; }
 
+    /// <summary>
+    /// Where the member has data that a new cluster would fence, and the remedy; otherwise null. Unlike an obstacle, it does not
+    /// prevent a recovery.
+    /// </summary>
+    public string? OtherData { get; init; }
+
     /// <summary>Returns null if the text is not the result of <see cref="ToJson"/>.</summary>
     public static WaitingMember? FromJson(string json)
     {
@@ -35,6 +41,7 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
             {
                 PeerUrls = Optional("peers")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [],
                 Problem = Optional("problem"),
+                OtherData = Optional("otherData"),
             };
 
             string? Optional(string name) => root.TryGetProperty(name, out JsonElement value) ? value.GetString() : null;
@@ -59,6 +66,7 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
             writer.WriteString("obstacle", Obstacle);
             writer.WriteString("peers", string.Join(',', PeerUrls));
             writer.WriteString("problem", Problem);
+            writer.WriteString("otherData", OtherData);
             writer.WriteEndObject();
         }
 

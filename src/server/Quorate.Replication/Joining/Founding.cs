@@ -36,6 +36,11 @@ internal static class Founding
             endpoint => network.DescribeAsync(endpoint, cancellation), cancellation).ConfigureAwait(false);
         outcomes = [.. outcomes.GroupBy(each => each.Endpoint.Url).SelectMany(ofUrl => MemberAddresses.WithoutUnused(ofUrl,
             each => each.Endpoint.Address?.Contains(':') == true, each => each.Answer is not null))];
+        if (outcomes.Select(each => each.Answer?.OtherData).Prepend(own.OtherData).OfType<string>().FirstOrDefault() is { } data)
+        {
+            throw Refused(data);
+        }
+
         string[] faults = [.. outcomes.Select(outcome => GetRefusalReason(outcome, own)).OfType<string>()];
         if (faults.Length > 0)
         {
@@ -77,7 +82,7 @@ internal static class Founding
 
     public static EtcdException NotYet(string reason) => new(StatusCode.Unavailable, reason);
 
-    public static EtcdException Refused(string reason) => new(StatusCode.FailedPrecondition, reason);
+    private static EtcdException Refused(string reason) => new(StatusCode.FailedPrecondition, reason);
 
     private static string? GetRefusalReason(Outcome<WaitingMember> outcome, WaitingMember own)
     {

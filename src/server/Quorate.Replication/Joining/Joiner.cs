@@ -128,6 +128,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         PeerUrls = _options.PeerUrls,
         Problem = _stuck?.Explanation,
+        OtherData = FindOtherData(),
     };
 
     /// <summary>
@@ -154,6 +155,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private static SpareCopy CopyIn(MemberOptions options) => new(options.Files, options.DataDirectory, options.LogDirectory);
 
     private static string NewToken(Random random) => $"{random.NextInt64():x16}{random.NextInt64():x16}";
+
+    private string? FindOtherData() => _options.FencesSiblings ? new SiblingDirectories(_options).DescribeData() : null;
 
     private string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 
@@ -227,7 +230,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             ? "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, "
             : "members of a cluster call this one, so ";
         throw new WaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
-            $"{remedy}check --join, or {ClusterFinder.Recovery}");
+            FindOtherData() ?? $"{remedy}check --join, or {ClusterFinder.Recovery}");
     }
 
     /// <summary>Decides on a request to found a cluster, if there is one.</summary>
@@ -246,11 +249,6 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
         try
         {
-            if (_options.FencesSiblings)
-            {
-                new SiblingDirectories(_options).CheckFounding();
-            }
-
             int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
                 : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
             voters = settings.Voters > 0 ? Math.Min(voters, settings.Voters) : voters;

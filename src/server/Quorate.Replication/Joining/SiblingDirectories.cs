@@ -11,6 +11,9 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class SiblingDirectories(MemberOptions options)
 {
+    private const string Advice = "start it with the directory that was last used or restored (dataFolder in the Helm chart). "
+        + "If that data is damaged or obsolete, or the member was removed, move it into a subfolder";
+
     private readonly IFileSystem _files = options.Files;
     private readonly MemberLog _log = new(options.Log);
     private readonly string _own = Path.TrimEndingDirectorySeparator(Path.GetFullPath(options.DataDirectory));
@@ -37,35 +40,37 @@ internal sealed class SiblingDirectories(MemberOptions options)
     /// </summary>
     public void CheckJoin(IEnumerable<Lineage?> cluster)
     {
-        if (FindUnfenced(lineage => lineage.IsComplete && cluster.Contains(lineage)) is { } sibling)
+        if (ListUnfenced(lineage => lineage.IsComplete && cluster.Contains(lineage)) is { Length: > 0 } siblings)
         {
-            throw new BootstrapException($"{_own} is empty, but this member has the cluster's data in {sibling}")
+            throw new BootstrapException($"{_own} is empty, but this member has the cluster's data in {siblings}")
             {
-                Advice = AdviceFor(sibling),
+                Advice = Advice,
             };
         }
     }
 
-    /// <summary>Throws if a sibling has data, which a new, empty cluster would fence.</summary>
-    public void CheckFounding()
+    /// <summary>Names the data that a new, empty cluster would fence, with a remedy. Returns null if there is none.</summary>
+    public string? DescribeData()
     {
-        if (FindUnfenced(_ => true) is { } sibling)
+        try
         {
-            throw Founding.Refused($"{options.Name} has data in {sibling}: {AdviceFor(sibling)}");
+            return ListUnfenced(_ => true) is { Length: > 0 } siblings
+                ? $"member {options.Name} has data in {siblings}. Unless it is to join a restored cluster, {Advice}" : null;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return $"member {options.Name} cannot tell whether it has data beside {_own}: {error.Message}";
         }
     }
 
-    private static string AdviceFor(string sibling) => $"start it with {sibling} (dataFolder in the Helm chart). If that data is "
-        + "damaged or obsolete, or this member was removed, move it into a subfolder";
-
-    private string? FindUnfenced(Predicate<Lineage> matches) => List().FirstOrDefault(sibling =>
+    private string ListUnfenced(Predicate<Lineage> matches) => string.Join(" and ", List().Where(sibling =>
         sibling != _own && new LineageFile(_files, $"{sibling}/member") is var file
-        && file.Read() is { } lineage && matches(lineage) && file.ReadFence() is null);
+        && file.Read() is { } lineage && matches(lineage) && file.ReadFence() is null));
 
     private static string MarkPath(string directory) => $"{directory}/member/last-start";
 
-    private IEnumerable<string> List() =>
-        Path.GetDirectoryName(_own) is { } parent ? _files.List(parent).Select(name => Path.Combine(parent, name)) : [];
+    private IEnumerable<string> List() => Path.GetDirectoryName(_own) is { } parent && _files.DirectoryExists(parent)
+        ? _files.List(parent).Select(name => Path.Combine(parent, name)) : [];
 
     private void Fence(string sibling, string ownMark, bool isFirstStart)
     {

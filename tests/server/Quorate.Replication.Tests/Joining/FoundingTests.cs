@@ -39,23 +39,26 @@ public sealed class FoundingTests
         Assert.Distinct(ids);
     }
 
-    [Fact]
+    [Theory]
     [NotOnWindows]
-    public void A_member_that_would_fence_its_data_in_another_folder_does_not_initialize_a_cluster()
+    [InlineData("/volume/typo", "a")]
+    [InlineData("/new-volume/typo", "b")]
+    public void No_cluster_is_initialized_while_a_member_would_fence_its_data(string foundersFolder, string owner)
     {
-        _cluster.Machines.ForEach(machine => machine.Adjust = options => options with { DataDirectory = "/volume/data" });
-        Task<Member>[] starts = StartAll();
-        _cluster.Wait(_joining.Found(_cluster[0]));
-        AssertOneCluster(starts);
-        foreach (VirtualMember machine in _cluster.Machines)
+        foreach (string folder in new[] { "/volume/data", "/volume/restored" })
         {
-            machine.Stop();
-            machine.Adjust = options => options with { DataDirectory = "/volume/typo", FencesSiblings = true };
+            _cluster.Machines.ForEach(machine => machine.Adjust = options => options with { DataDirectory = folder });
+            Task<Member>[] starts = StartAll();
+            _cluster.Wait(_joining.Found(_cluster[0]));
+            AssertOneCluster(starts);
+            _cluster.Machines.ForEach(machine => machine.Stop());
         }
 
+        _cluster.Machines.ForEach(machine => machine.Adjust = options =>
+            options with { DataDirectory = machine == _cluster[0] ? foundersFolder : "/volume/typo", FencesSiblings = true });
         StartAll();
 
-        AssertRefused(_joining.Found(_cluster[0]), "a has data in /volume/data", isTransient: false);
+        AssertRefused(_joining.Found(_cluster[0]), $"{owner} has data in /volume/data and /volume/restored", isTransient: false);
     }
 
     [Fact]
