@@ -159,7 +159,7 @@ public sealed class KubernetesManifestTests : IDisposable
 
         // Neither a start in the old folder nor one in a mistyped folder fences the restored data.
         await UseFolderAsync("mistyped", 0);
-        await pods.LogsAsync("etcd-0", "cluster init");
+        await pods.LogsAsync("etcd-0", "has data in /var/lib/etcd/data and /var/lib/etcd/restored");
         await pods.DeleteAsync("etcd-0");
         await UseFolderAsync("data", 0, 1, 2);
         await ReadyAsync(0, 1, 2);
