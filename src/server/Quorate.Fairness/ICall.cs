@@ -15,6 +15,9 @@ internal interface ICall
     /// <summary>Whether the call sends the result of a write without blocking, so that the member's loops may run that.</summary>
     bool RespondsQuickly => false;
 
+    /// <summary>Whether the call waits for a write that may be in the log even if it is cancelled, in order to undo it.</summary>
+    bool NeedsOutcome => false;
+
     /// <summary>
     /// Notes the progress of a write, before its outcome is delivered. It runs on the member's loops, so it must not block. A
     /// write that is retried after a change of leader reaches <see cref="WritePhase.Proposed"/> again.

@@ -62,6 +62,8 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
 
     public bool RespondsQuickly { get; set; }
 
+    public bool NeedsOutcome { get; set; }
+
     /// <summary>Whether a write of the call was applied. A shortage of memory then loses only the response.</summary>
     public bool HasWritten { get; set; }
 

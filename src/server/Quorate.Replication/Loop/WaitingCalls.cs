@@ -97,7 +97,7 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
     /// <summary>Returns the error with which a proposal must end now; null if it may keep waiting.</summary>
     private Exception? FindError(PendingProposal proposal)
     {
-        if (proposal.IsCancelled)
+        if (proposal.IsCancelled && proposal is not { WasProposed: true, Call.NeedsOutcome: true })
         {
             return new OperationCanceledException(proposal.Cancellation);
         }

@@ -96,7 +96,7 @@ public sealed class BarrierTests
         Start(minor: 7, "");
         Apply(new() { Put = new() { Key = Bytes("own/holder") } });
         Task<(int, string)> call = CallAsync("lock/lock", "own");
-        await SettleUntilAsync(() => Follower.Running.Watches.WatcherCount == 1);
+        await SettleUntilAsync(() => Follower.Running.Watches.WatcherCount == 2);
 
         // The follower learns that the holder has left, but not that the lease has ended since.
         Follower.MayRun = loop => loop != "applier";

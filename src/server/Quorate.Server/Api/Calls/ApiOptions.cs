@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
+using Quorate.Mvcc.Watching;
 using Quorate.Server.Browser;
 using Quorate.Server.Recording;
 
@@ -54,4 +55,8 @@ public sealed record ApiOptions
 
     /// <summary>The accounts and their memory budget; null to derive the budget from the memory of the process.</summary>
     internal Accounts? Accounts { get; init; }
+
+    /// <summary>How locks and elections wait for events. The simulator polls instead, because it has only one thread.</summary>
+    internal Func<WatchStream, CancellationToken, ValueTask<WatchOutput?>> ReadLockWatch { get; init; } =
+        static (stream, cancellation) => stream.ReadAsync(cancellation);
 }

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Locking;
 
 namespace Quorate.Server.Api.Services;
 
@@ -15,6 +16,8 @@ internal sealed class GrpcServices(ServiceContext services)
     public WatchService Watches { get; } = new(services);
 
     public LeaseService Leases { get; } = new(services);
+
+    public ContenderTable Contenders { get; } = new();
 
     /// <summary>Whether a method exists in the version of etcd that this member acts as.</summary>
     public bool Offers(IMethod method) => method.Name switch
@@ -35,8 +38,8 @@ internal sealed class GrpcServices(ServiceContext services)
         Maintenance.BindService(binder, new MaintenanceService(services, Health));
         Protocol.Auth.BindService(binder, new AuthService(services));
         Protocol.Health.Health.BindService(binder, Health);
-        Protocol.Locks.Lock.BindService(binder, new LockService(services));
-        Election.BindService(binder, new ElectionService(services));
+        Protocol.Locks.Lock.BindService(binder, new LockService(services, Contenders));
+        Election.BindService(binder, new ElectionService(services, Contenders));
         Protocol.Observing.Calls.BindService(binder, new CallService(services));
         Protocol.SpaceUse.Space.BindService(binder, new SpaceService(services));
         Protocol.Tenants.Limits.BindService(binder, new LimitService(services));

@@ -1,0 +1,49 @@
+using Google.Protobuf;
+using Quorate.Protocol;
+using static Quorate.Protocol.Compare.Types;
+
+namespace Quorate.Server.Api.Locking;
+
+/// <summary>What failed calls at this member have written to a key in a queue.</summary>
+/// <param name="Last">The latest of their entries.</param>
+/// <param name="Writes">The number of their entries since the key was created.</param>
+internal sealed record AbandonedKey(QueueEntry Last, long Writes)
+{
+    /// <summary>Adds the entry of another failed call. If the key was created anew, the older entries no longer count.</summary>
+    public static AbandonedKey Merge(AbandonedKey? known, QueueEntry entry)
+    {
+        if (known is null || known.Last.Created < entry.Created)
+        {
+            return new AbandonedKey(entry, Writes: 1);
+        }
+
+        QueueEntry last = entry.Revision > known.Last.Revision ? entry : known.Last;
+        return known.Last.Created == entry.Created ? new AbandonedKey(last, known.Writes + 1) : known;
+    }
+
+    /// <summary>Returns a transaction that deletes the key, but never takes the lock from a call that has succeeded.</summary>
+    /// <remarks>
+    /// Every call writes the key when it enters, on whichever member. So if the key is unchanged since <see cref="Last"/>, no
+    /// later call uses it. If the failed calls made all of its writes, no earlier call does either. Otherwise an earlier call may
+    /// have succeeded, and the key is deleted only while an older one exists, which proves that it never held the lock. The log
+    /// evaluates these conditions, so the transaction is safe however late and however often it arrives.
+    /// </remarks>
+    public TxnRequest Removal(LockQueue queue, ByteString key)
+    {
+        var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } };
+        var isOldest = new Compare
+        {
+            Key = queue.Prefix,
+            RangeEnd = queue.End,
+            Target = CompareTarget.Create,
+            Result = CompareResult.Greater,
+            CreateRevision = Last.Created - 1,
+        };
+        var deleteUnlessOldest = new RequestOp { RequestTxn = new TxnRequest { Compare = { isOldest }, Failure = { delete } } };
+        return new TxnRequest
+        {
+            Compare = { new Compare { Key = key, Target = CompareTarget.Mod, ModRevision = Last.Revision } },
+            Success = { Writes == Last.Version ? delete : deleteUnlessOldest },
+        };
+    }
+}

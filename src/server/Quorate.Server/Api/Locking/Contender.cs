@@ -1,0 +1,258 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Http.Callers;
+using Quorate.Mvcc.Watching;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Locking;
+
+/// <summary>
+/// One Lock or Campaign call (spec 03 §7.3, §7.4). It enters a queue and waits until its key is the oldest. If it fails, it
+/// removes what it has created before it responds.
+/// </summary>
+internal sealed class Contender
+{
+    /// <summary>The TTL in seconds of the lease that a call without one gets.</summary>
+    private const long SessionTtl = 60;
+
+    private readonly ServiceContext _services;
+    private readonly ContenderTable _table;
+    private readonly ServerCallContext _call;
+    private readonly LockQueue _queue;
+    private readonly bool _grantsLease;
+    private QueueEntry? _entry;
+    private bool _hasGrantedLease;
+
+    /// <summary>Whether another call has written the key since <see cref="_entry"/>.</summary>
+    private bool _sharesKey;
+
+    /// <param name="lease">The caller's lease; 0 to grant a new one.</param>
+    public Contender(ServiceContext services, ContenderTable table, ByteString name, long lease, ServerCallContext call)
+    {
+        (_services, _table, _call, _grantsLease) = (services, table, call, lease == 0);
+        _queue = new LockQueue(services, name, call);
+        Lease = _grantsLease ? (long)(Member.NextRequestId() & long.MaxValue) : lease;
+        Key = _queue.KeyOf(Lease);
+    }
+
+    public long Lease { get; }
+
+    public ByteString Key { get; }
+
+    /// <summary>The value of a candidate; null for a lock, which keeps the value of an existing key.</summary>
+    public ByteString? Value { get; init; }
+
+    private IMember Member => _services.Member;
+
+    /// <summary>Waits for the lock. Returns the entry, and a revision at which it held the lock.</summary>
+    public async Task<(QueueEntry Entry, long HeldAt)> AcquireAsync()
+    {
+        AuthInfo? caller = await AuthorizeAsync().ConfigureAwait(false);
+        (_call as ClientCall)?.NeedsOutcome = true;
+        _table.Join(Key);
+        try
+        {
+            await GrantLeaseAsync(caller).ConfigureAwait(false);
+            while (true)
+            {
+                (_entry, _sharesKey) = (await EnterAsync(caller).ConfigureAwait(false), false);
+                if (await WaitAsync(_entry).ConfigureAwait(false) is { } heldAt)
+                {
+                    _call.CancellationToken.ThrowIfCancellationRequested();
+                    _table.Leave(Key, failed: null);
+                    return (_entry, heldAt);
+                }
+
+                caller = await MayEnterAgainAsync(_entry).ConfigureAwait(false)
+                    ? await AuthorizeAsync().ConfigureAwait(false)
+                    : throw EtcdErrors.SessionExpired;
+            }
+        }
+        catch
+        {
+            await WithdrawAsync().ConfigureAwait(false);
+            throw;
+        }
+        finally
+        {
+            _table.Finish();
+        }
+    }
+
+    /// <summary>
+    /// Checks that the caller may write its key and read those before it. Outdated permissions let nobody in, because an entry
+    /// with an old auth revision is refused when it is applied.
+    /// </summary>
+    private async ValueTask<AuthInfo?> AuthorizeAsync()
+    {
+        try
+        {
+            return await CheckAsync().ConfigureAwait(false);
+        }
+        catch (EtcdException refusal) when (refusal.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty)
+        {
+            // This member may lag behind a change that allows the call.
+            await _services.ReadBarrierAsync(_call.CancellationToken).ConfigureAwait(false);
+            return await CheckAsync().ConfigureAwait(false);
+        }
+
+        async ValueTask<AuthInfo?> CheckAsync()
+        {
+            AuthInfo? caller = await _services.CallerAsync(_call).ConfigureAwait(false);
+            Member.Auth.CheckWrite(caller, Key, ByteString.Empty);
+            Member.Auth.CheckRange(caller, _queue.Prefix, _queue.End);
+            return caller;
+        }
+    }
+
+    private async ValueTask GrantLeaseAsync(AuthInfo? caller)
+    {
+        if (_grantsLease)
+        {
+            var grant = new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { TTL = SessionTtl, ID = Lease } };
+            await _services.ProposeAsync<LeaseGrantResponse>(grant, caller, _call).ConfigureAwait(false);
+            _hasGrantedLease = true;
+        }
+    }
+
+    /// <summary>
+    /// Writes the key, even if it exists. It then keeps its place, and the write stops the <see cref="AbandonedKey.Removal"/>
+    /// that an earlier call may have under way.
+    /// </summary>
+    private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
+    {
+        var put = new PutRequest { Key = Key, Value = Value ?? ByteString.Empty, Lease = Lease };
+        var read = new RequestOp { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } };
+        var txn = new TxnRequest
+        {
+            Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 } },
+            Success = { new RequestOp { RequestPut = put }, read },
+            Failure = { new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = Value is null } }, read },
+        };
+        TxnResponse response =
+            await _services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, _call).ConfigureAwait(false);
+        KeyValue own = response.Responses[1].ResponseRange.Kvs[0];
+        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
+    }
+
+    /// <summary>Returns a revision at which the entry held the lock; null if its key is gone.</summary>
+    /// <remarks>
+    /// Once the older keys are gone, none can appear, so local reads may establish that. But this member may lag, and the lease
+    /// may have ended long ago. A call that had to wait therefore passes a read barrier before it last checks its key. Whether it
+    /// had to wait is decided at the revision of its entry: a lagging member applies many entries at once, so a later read may
+    /// already show a free lock. If the lock was free at that revision, the entry's own commit is the confirmation.
+    /// </remarks>
+    private async Task<long?> WaitAsync(QueueEntry entry)
+    {
+        (KeyValue? predecessor, long readAt) =
+            await _queue.ReadPredecessorAsync(entry.Created, entry.Revision).ConfigureAwait(false);
+        if (predecessor is null && readAt == entry.Revision)
+        {
+            return await FindKeyAsync(entry).ConfigureAwait(false) is null ? null : entry.Revision;
+        }
+
+        for (long foundAt = entry.Revision; predecessor is not null;)
+        {
+            await WaitForDeletionAsync(predecessor.Key, foundAt).ConfigureAwait(false);
+            if (await FindKeyAsync(entry).ConfigureAwait(false) is not { } revision)
+            {
+                return null;
+            }
+
+            foundAt = revision;
+            (predecessor, _) = await _queue.ReadPredecessorAsync(entry.Created, LockQueue.Current).ConfigureAwait(false);
+        }
+
+        await RetryAsync(() => _services.ReadBarrierAsync(_call.CancellationToken)).ConfigureAwait(false);
+        return await FindKeyAsync(entry).ConfigureAwait(false);
+    }
+
+    /// <summary>Returns this member's revision if the key still has its place there; otherwise null.</summary>
+    private async Task<long?> FindKeyAsync(QueueEntry entry)
+    {
+        (KeyValue? own, long revision) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
+        _sharesKey |= own?.ModRevision > entry.Revision;
+        return own?.CreateRevision == entry.Created ? revision : null;
+    }
+
+    /// <summary>Waits until the call's key or its predecessor may have been deleted. Both existed at the revision.</summary>
+    private async Task WaitForDeletionAsync(ByteString predecessor, long revision)
+    {
+        using WatchStream stream = _queue.Watch(revision, user: null, new() { Key = Key }, new() { Key = predecessor });
+        while (await _queue.NextEventsAsync(stream, _table.Stopping).ConfigureAwait(false) is { } events)
+        {
+            foreach (WatchEvent change in events.Where(change => change.Revision > revision))
+            {
+                if (change.Change.IsDelete)
+                {
+                    return;
+                }
+
+                _sharesKey |= Key.Span.SequenceEqual(change.Change.Key);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Whether a later call with the same lease seems to have removed the key as it failed. Its member cannot know that this call
+    /// still waits. An older key must exist, or else the other call may have held the lock and released it on purpose.
+    /// </summary>
+    private async Task<bool> MayEnterAgainAsync(QueueEntry entry) => _sharesKey && Member.Leases.Exists(Lease)
+        && (await _queue.ReadPredecessorAsync(entry.Created, LockQueue.Current).ConfigureAwait(false)).Pair is not null;
+
+    /// <summary>Removes the key, or the whole lease if the caller does not know it, so that the queue moves on.</summary>
+    private async Task WithdrawAsync()
+    {
+        AbandonedKey? abandoned = _table.Leave(Key, _entry);
+        if (_hasGrantedLease)
+        {
+            await CleanUpAsync(new() { LeaseRevoke = new LeaseRevokeRequest { ID = Lease } }).ConfigureAwait(false);
+        }
+        else if (abandoned is not null && Member.Leases.Exists(Lease))
+        {
+            await CleanUpAsync(new() { Txn = abandoned.Removal(_queue, Key) }).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Proposes as root, because the caller's token or permission may have ended while it waited.</summary>
+    private async Task CleanUpAsync(InternalRaftRequest request)
+    {
+        try
+        {
+            await RetryAsync(async () => await Member.ProposeAsync(
+                new InternalRaftRequest(request) { Header = Member.Auth.HeaderOfRoot() }, CancellationToken.None)
+                .ConfigureAwait(false)).ConfigureAwait(false);
+        }
+        catch (EtcdException)
+        {
+            // This member cannot write. The key stays until the client deletes it or its lease ends.
+        }
+    }
+
+    /// <summary>
+    /// Repeats a step that has met a change of leader or of users, or an overload. It ends after the request timeout, so that the
+    /// client can try a member that is not cut off.
+    /// </summary>
+    private async Task RetryAsync(Func<ValueTask> step)
+    {
+        MemberOptions options = Member.Options;
+        long start = options.Time.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                await step().ConfigureAwait(false);
+                return;
+            }
+            catch (EtcdException error) when (options.Time.GetElapsedTime(start) < options.RequestTimeout
+                && error.Kind is EtcdErrorKind.LeaderChanged or EtcdErrorKind.TimedOutDueToLeaderFailure
+                    or EtcdErrorKind.AuthOldRevision or EtcdErrorKind.UserNameEmpty or EtcdErrorKind.TooManyRequests)
+            {
+                await Task.Delay(options.HeartbeatInterval, options.Time).ConfigureAwait(false);
+            }
+        }
+    }
+}

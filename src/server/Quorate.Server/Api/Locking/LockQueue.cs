@@ -1,0 +1,124 @@
+using System.Text;
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Http.Callers;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Reading;
+using Quorate.Mvcc.Watching;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+using SortOrder = Quorate.Protocol.RangeRequest.Types.SortOrder;
+
+namespace Quorate.Server.Api.Locking;
+
+/// <summary>
+/// Reads and watches the keys of one lock or election for a call (spec 03 §7). They share a prefix, and the oldest belongs to the
+/// holder. All reads are local, and check no permission.
+/// </summary>
+internal sealed class LockQueue(ServiceContext services, ByteString name, ServerCallContext call)
+{
+    /// <summary>As the revision of a read, it selects the newest that this member has.</summary>
+    public const long Current = 0;
+
+    /// <summary>The name and a slash. Names are bytes, not text.</summary>
+    public ByteString Prefix { get; } = ByteString.CopyFrom([.. name.Span, (byte)'/']);
+
+    public ByteString End => field ??= ByteString.CopyFrom(KeyRange.EndOfPrefix(Prefix.Span));
+
+    /// <summary>Returns the key that all calls with this lease share.</summary>
+    public ByteString KeyOf(long lease) => ByteString.CopyFrom(
+        [.. Prefix.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{(ulong)-lease:x}" : lease.ToString("x"))]);
+
+    /// <summary>Reads the revisions of one key.</summary>
+    public Task<(KeyValue? Pair, long Revision)> ReadKeyAsync(ByteString key) =>
+        ReadAsync(new RangeRequest { Key = key, KeysOnly = true });
+
+    /// <summary>Reads the oldest key at a revision, or at the current one if that is compacted.</summary>
+    public Task<(KeyValue? Pair, long Revision)> ReadHolderAsync(long revision) => ReadAsync(Sorted(SortOrder.Ascend, revision));
+
+    /// <summary>Likewise reads the newest of the keys that were created before <paramref name="created"/>.</summary>
+    public Task<(KeyValue? Pair, long Revision)> ReadPredecessorAsync(long created, long revision)
+    {
+        RangeRequest request = Sorted(SortOrder.Descend, revision);
+        (request.MaxCreateRevision, request.KeysOnly) = (created - 1, true);
+        return ReadAsync(request);
+    }
+
+    /// <summary>
+    /// Opens a stream, which the caller must dispose. It repeats the events of the revision that the caller has read. Starting
+    /// one later could miss a deletion, because a compaction at that very revision may remove it without cancelling the watch.
+    /// </summary>
+    /// <param name="user">The user against whose limit the watchers count; null for none.</param>
+    public WatchStream Watch(long revision, string? user, params ReadOnlySpan<WatchCreateRequest> watches)
+    {
+        // The call may now wait for any time, and must not keep others out.
+        (call as ClientCall)?.Memory.ReturnTicket();
+        WatchStream stream = services.Member.Watches.Open(services.AccountOf(call));
+        try
+        {
+            foreach (WatchCreateRequest watch in watches)
+            {
+                watch.StartRevision = revision;
+                if (services.Limits.CreateWatch(stream, watch, user) is null)
+                {
+                    throw new EtcdException(StatusCode.ResourceExhausted, WatchStream.ShortageText);
+                }
+            }
+
+            return stream;
+        }
+        catch
+        {
+            stream.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Waits for the next events of a stream. Returns null if a compaction has removed them.</summary>
+    /// <param name="stopping">Ends the wait with the error of a stopped server.</param>
+    public async Task<IReadOnlyList<WatchEvent>?> NextEventsAsync(WatchStream stream, CancellationToken stopping)
+    {
+        using var ended =
+            CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, services.Member.Divergence.Found, stopping);
+        try
+        {
+            WatchOutput output =
+                await services.Options.ReadLockWatch(stream, ended.Token).ConfigureAwait(false) ?? throw EtcdErrors.ServerStopped;
+            return output.Canceled ? null : output.Events;
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+        {
+            throw EtcdErrors.ServerStopped;
+        }
+        finally
+        {
+            services.Member.Divergence.ThrowIfFound();
+        }
+    }
+
+    private RangeRequest Sorted(SortOrder order, long revision) => new()
+    {
+        Key = Prefix,
+        RangeEnd = End,
+        SortOrder = order,
+        SortTarget = RangeRequest.Types.SortTarget.Create,
+        Limit = 1,
+        Revision = revision,
+    };
+
+    /// <summary>Returns the first pair, if there is one, and the revision at which it was read.</summary>
+    private async Task<(KeyValue? Pair, long Revision)> ReadAsync(RangeRequest request)
+    {
+        try
+        {
+            using LazyResponse planned =
+                await services.PlanAsync(services.Member.Keyspace.BeginRange(request), call).ConfigureAwait(false);
+            var response = (RangeResponse)planned.ToMessage();
+            return (response.Kvs.FirstOrDefault(), request.Revision == Current ? response.Header.Revision : request.Revision);
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted && request.Revision != Current)
+        {
+            return await ReadAsync(new RangeRequest(request) { Revision = Current }).ConfigureAwait(false);
+        }
+    }
+}
