@@ -13,9 +13,10 @@ const string Usage = """
           --trace                      Print one line per event.
           --picture FILE.svg           Draw the run as a timeline.
           --twice                      Run the seed twice, and check that both runs are identical.
+      --locks                          With any of the above: short runs with only the clients of locks and elections.
       --calls [--minutes M] [--first-seed S]
                                        Make each file system call of a member fail once, in each possible way.
-                                       With --minutes, fail randomly chosen calls for M minutes.
+                                       With --minutes, fail randomly chosen calls for M minutes of processor time.
       --call NUMBER,FAILURE [--trace]  Make the file system call with this number fail in the given way, such as NoSpace.
     """;
 
@@ -61,6 +62,9 @@ while (words.TryDequeue(out string? word))
         case "--twice":
             isTwice = true;
             break;
+        case "--locks":
+            options = options with { OnlyLocks = true };
+            break;
         case "--calls":
             isEveryCall = true;
             break;
@@ -86,6 +90,6 @@ if (isEveryCall)
     return new EveryCall(first, minutes > 0 ? TimeSpan.FromMinutes(minutes) : TimeSpan.MaxValue).Run() == 0 ? 0 : 1;
 }
 
-var batch = new Batch(first, seeds > 0 ? seeds : minutes > 0 ? int.MaxValue : 20, minutes > 0 ? TimeSpan.FromMinutes(minutes)
-    : TimeSpan.MaxValue, stopsAtFailure);
+var batch = new Batch(options, first, seeds > 0 ? seeds : minutes > 0 ? int.MaxValue : 20,
+    minutes > 0 ? TimeSpan.FromMinutes(minutes) : TimeSpan.MaxValue, stopsAtFailure);
 return batch.Run() == 0 ? 0 : 1;

@@ -48,6 +48,9 @@ public sealed partial class Machine
 
     internal bool IsPaused => Now < _pausedUntil;
 
+    /// <summary>Ends the calls of clients before an orderly stop.</summary>
+    internal Func<Task>? Drain { get; set; }
+
     private bool IsSlow => Now < _slowUntil;
 
     private bool IsHeldUp => HasHungDisk || IsSlow || Now < _sinkStuckUntil || _heldUntil.Count > 0;
@@ -75,8 +78,13 @@ public sealed partial class Machine
         _afterStop = afterStop;
         Do(() => _cluster.Begin(async () =>
         {
-            await _member!.StopAsync();
-            Post(Wake);
+            int incarnation = Incarnation;
+            await (Drain?.Invoke() ?? Task.CompletedTask);
+            if (incarnation == Incarnation)
+            {
+                await _member!.StopAsync();
+                Post(Wake);
+            }
         }));
     }
 

@@ -93,6 +93,20 @@ public sealed record Settings
     public static Version DrawVersion(Random random) => random.Next(5) < 3 ? s_newest
         : new Version(3, random.Next(4, s_newest.Minor));
 
+    /// <summary>Returns the settings of a short run whose faults make members lag, restart and need snapshots.</summary>
+    public Settings ForLocks() => this with
+    {
+        Machines = 3,
+        SnapshotCount = Math.Min(SnapshotCount, 50),
+        CatchUpEntries = Math.Min(CatchUpEntries, 20),
+        ComparesKeys = false,
+        Duration = Duration / 6,
+        FaultInterval = TimeSpan.FromMilliseconds(200) + (FaultInterval / 6),
+        Faults = Faults.Intersect(
+            [FaultKind.Links, FaultKind.Partition, FaultKind.OneWay, FaultKind.Kill, FaultKind.Pause, FaultKind.SlowDisk,
+                FaultKind.SlowApplier, FaultKind.TransferLeadership, FaultKind.Compact]).ToHashSet(),
+    };
+
     public override string ToString() =>
         $"{Machines} machines, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, "
         + $"election {ElectionTimeout.TotalMilliseconds} ms, "

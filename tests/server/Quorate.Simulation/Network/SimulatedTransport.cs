@@ -263,12 +263,13 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         IMember other = await ReachAsync(leader.Id, cancellation);
         try
         {
+            // A leader that crashes meanwhile never responds, not even to the cancellation.
             return path switch
             {
-                RenewalBatch.Path =>
-                    RenewalBatch.Encode(await other.RenewLocalLeasesAsync(RenewalBatch.Decode(body)!, cancellation)),
-                LeaseRequests.RenewPath => await RenewAsync(other, body, cancellation),
-                _ => await LookUpAsync(other, body, cancellation),
+                RenewalBatch.Path => RenewalBatch.Encode(
+                    await other.RenewLocalLeasesAsync(RenewalBatch.Decode(body)!, cancellation).WaitAsync(cancellation)),
+                LeaseRequests.RenewPath => await RenewAsync(other, body, cancellation).WaitAsync(cancellation),
+                _ => await LookUpAsync(other, body, cancellation).WaitAsync(cancellation),
             };
         }
         catch (NotPrimaryException error)

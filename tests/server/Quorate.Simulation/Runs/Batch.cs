@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Runs;
 
 /// <summary>Runs the simulation with many seeds, one after another, and prints statistics.</summary>
 /// <param name="stopsAtFailure">Whether to stop at the first seed that fails, without reducing its faults.</param>
-internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFailure)
+internal sealed class Batch(RunOptions options, int first, int seeds, TimeSpan time, bool stopsAtFailure)
 {
     private const int MostFailures = 3;
     private const int ExitCodeOfHang = 3;
@@ -23,6 +23,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFai
     private long _elections;
     private long _lost;
     private long _doubled;
+    private long _grants;
     private long _late;
     private long _garbage;
     private int _done;
@@ -47,7 +48,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFai
 
         Console.WriteLine($"{_done} seeds in {_watch.Elapsed.TotalSeconds:f0} s: {Simulated}");
         Console.WriteLine($"{_events} events, {_answered} calls answered, {_unanswered} not, "
-            + $"{_revisions} revisions, {_elections} leaders");
+            + $"{_revisions} revisions, {_elections} leaders, {_grants} locks granted");
         Console.WriteLine($"messages: lost {_lost}, doubled {_doubled}, held up {_late}, made garbage {_garbage}");
         Console.WriteLine("faults: " + string.Join(", ", _faults.Select(pair => $"{pair.Key} {pair.Value}")));
         Console.WriteLine(_failed == 0 ? "all invariants hold" : $"{_failed} seeds failed");
@@ -59,7 +60,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFai
 
     private void Run(int seed)
     {
-        var run = new SimulatedRun(new RunOptions(seed));
+        var run = new SimulatedRun(options with { Seed = seed });
         try
         {
             TimeSpan limit = Environment.CpuUsage.TotalTime + s_longestRun;
@@ -72,7 +73,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFai
             Console.WriteLine($"seed {seed} FAILED: {failure.Message}");
             if (!stopsAtFailure)
             {
-                Replay.Explain(Shrinker.Shrink(seed, failure.Message));
+                Replay.Explain(Shrinker.Shrink(options with { Seed = seed }, failure.Message));
             }
         }
 
@@ -88,6 +89,7 @@ internal sealed class Batch(int first, int seeds, TimeSpan time, bool stopsAtFai
         _unanswered += cluster.Unanswered;
         _revisions += cluster.Truth.Count;
         _elections += cluster.Invariants.Elections;
+        _grants += run.Grants;
         _virtualSeconds += cluster.Scheduler.Now.TotalSeconds;
         (_lost, _doubled) = (_lost + cluster.Network.Dropped, _doubled + cluster.Network.Duplicated);
         (_late, _garbage) = (_late + cluster.Network.HeldUp, _garbage + cluster.Network.Garbage);

@@ -8,6 +8,7 @@ namespace Quorate.Simulation.Runs;
 /// kind of error. No acknowledged write may be lost, no response may be wrong, and the other members must keep working.
 /// </summary>
 /// <param name="seed">Selects which file system calls are made to fail, if there is not enough time to try all.</param>
+/// <param name="time">In processor time, so that a run at a low priority tries as many calls.</param>
 internal sealed class EveryCall(int seed, TimeSpan time)
 {
     private const int MostFailures = 3;
@@ -31,7 +32,7 @@ internal sealed class EveryCall(int seed, TimeSpan time)
         var places = new HashSet<long>();
         foreach (FailingCall call in all)
         {
-            if (_watch.Elapsed >= time || findings >= MostFailures)
+            if (Environment.CpuUsage.TotalTime >= time || findings >= MostFailures)
             {
                 break;
             }

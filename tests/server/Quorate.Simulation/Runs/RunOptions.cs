@@ -13,8 +13,11 @@ public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? S
     Timeline? Timeline = null,
     FailingCall? Failing = null)
 {
+    /// <summary>Whether the run is a short one in which only the clients of locks work.</summary>
+    public bool OnlyLocks { get; init; }
+
     /// <summary>The command-line arguments that reproduce this run.</summary>
-    public string Words => $"--seed {Seed}" + (Only is null ? ""
+    public string Words => $"--seed {Seed}" + (OnlyLocks ? " --locks" : "") + (Only is null ? ""
         : $" --only {(Only.Count == 0 ? "none" : string.Join(',', Only.Order()))}")
         + (Seconds is null ? "" : $" --for {Seconds}");
 }

@@ -10,20 +10,20 @@ internal static class Shrinker
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(40);
 
-    public static RunOptions Shrink(int seed, string failure)
+    public static RunOptions Shrink(RunOptions whole, string failure)
     {
         long start = Stopwatch.GetTimestamp();
         string kind = KindOf(failure);
         bool Fails(RunOptions options) => Stopwatch.GetElapsedTime(start) < s_limit && KindOf(Failure(options) ?? "") == kind;
 
-        List<int> faults = [.. new SimulatedRun(new RunOptions(seed)).Plan.Select(fault => fault.Number)];
+        List<int> faults = [.. new SimulatedRun(whole).Plan.Select(fault => fault.Number)];
         for (int part = Math.Max(faults.Count / 2, 1); faults.Count > 0;)
         {
             int at = 0;
             while (at < faults.Count)
             {
                 List<int> fewer = [.. faults.Take(at), .. faults.Skip(at + part)];
-                if (Fails(new RunOptions(seed, fewer.ToHashSet())))
+                if (Fails(whole with { Only = fewer.ToHashSet() }))
                 {
                     faults = fewer;
                 }
@@ -41,7 +41,7 @@ internal static class Shrinker
             part = Math.Max(part / 2, 1);
         }
 
-        var smallest = new RunOptions(seed, faults.ToHashSet());
+        RunOptions smallest = whole with { Only = faults.ToHashSet() };
         TimeSpan last = new SimulatedRun(smallest).Plan.Select(fault => fault.At).DefaultIfEmpty().Max();
         RunOptions shorter = smallest with { Seconds = (int)last.TotalSeconds + 1 };
         return Fails(shorter) ? shorter : smallest;

@@ -106,11 +106,13 @@ public sealed partial class SimulatedRun
 
     private void CheckHistory()
     {
-        StoredChange[] changes = [.. _cluster.Truth.Changes];
+        StoredChange[] changes = [.. _cluster.Truth.Changes.Where(change => !_locks.History.Covers(change))];
         IReadOnlyList<string> faults = HistoryChecker.Check(_cluster.Operations, changes);
         Truth.Expect(faults.Count == 0, $"{faults.Count} answers are wrong, the first: {faults.FirstOrDefault()}");
         IReadOnlyList<string> keys = Linearizability.Check(_cluster.Operations, changes);
         Truth.Expect(keys.Count == 0, keys.FirstOrDefault() ?? "");
+        IReadOnlyList<string> promises = _locks.Check();
+        Truth.Expect(promises.Count == 0, promises.FirstOrDefault() ?? "");
     }
 
     /// <summary>

@@ -11,8 +11,10 @@ public sealed partial class SimulatedRun
     private readonly Nemesis _nemesis;
     private readonly List<WatchClient> _watchers = [];
     private readonly SteadyLeaseClient _steady;
+    private readonly LockClients _locks;
     private readonly Random _random;
     private readonly FailingCall? _failing;
+    private readonly bool _onlyLocks;
 
     /// <summary>
     /// Counts the clients that <c>ExpectWrite</c> has created, so that each gets its own number and writes unique values.
@@ -29,9 +31,12 @@ public sealed partial class SimulatedRun
             ComparesKeys = options.Seed % 3 == 0,
             CheckpointsLeases = options.Seed % 2 == 0,
         };
+        _onlyLocks = options.OnlyLocks;
+        settings = _onlyLocks ? settings.ForLocks() : settings;
         _cluster = new ClusterOfMachines(settings, new Random(_random.Next()), options.Lines, options.Timeline);
         _nemesis = new Nemesis(_cluster);
         _steady = new SteadyLeaseClient(_cluster, new Random(options.Seed));
+        _locks = new LockClients(_cluster, new Random(~options.Seed));
         IReadOnlyList<PlannedFault> all = PlannedFault.Draw(settings, new Random(_random.Next()));
         Duration = options.Seconds is { } seconds ? TimeSpan.FromSeconds(seconds) : settings.Duration;
         Plan = [.. all.Where(fault => fault.At < Duration && options.Only?.Contains(fault.Number) != false)];
@@ -48,6 +53,9 @@ public sealed partial class SimulatedRun
     /// <summary>The number of injected faults of each kind.</summary>
     public IReadOnlyDictionary<FaultKind, long> Faults => _nemesis.Counts;
 
+    /// <summary>The number of successful Lock and Campaign calls.</summary>
+    public int Grants => _locks.History.Grants.Count;
+
     /// <summary>Throws if an invariant or a check is violated.</summary>
     public void Run()
     {
@@ -57,6 +65,12 @@ public sealed partial class SimulatedRun
         try
         {
             StartCluster();
+            if (_onlyLocks)
+            {
+                RunLocks();
+                return;
+            }
+
             if (_failing is null)
             {
                 StartClients();
@@ -73,6 +87,12 @@ public sealed partial class SimulatedRun
             Heal();
             ExpectPromptRecovery(mayHaveSlowVotes: true);
             CheckConvergence();
+            if (_failing is null)
+            {
+                _locks.Finish();
+                CheckConvergence();
+            }
+
             CheckAllMembersServe();
             if (!_nemesis.IsChanging && _failing is null)
             {
@@ -104,6 +124,17 @@ public sealed partial class SimulatedRun
 
             SynchronizationContext.SetSynchronizationContext(before);
         }
+    }
+
+    private void RunLocks()
+    {
+        _locks.Start();
+        _nemesis.Begin(Plan);
+        _cluster.Run(Duration);
+        Heal();
+        CheckConvergence();
+        _locks.Finish();
+        CheckHistory();
     }
 
     private void StartCluster()
@@ -141,6 +172,7 @@ public sealed partial class SimulatedRun
         }
 
         _cluster.Begin(_steady.RunAsync);
+        _locks.Start();
         if (_cluster.Settings.UsesAuth)
         {
             _cluster.Begin(new AuthClient(_cluster, new Random(_random.Next())).RunAsync);
