@@ -34,6 +34,9 @@ internal sealed class WatchReader : IDisposable
     private int _isDisposed;
     private bool _isStarted;
 
+    /// <summary>The timestamp at which the stream was opened, if it does not require a leader.</summary>
+    private long? _leaderlessSince;
+
     /// <param name="headers">Additional headers for the member; null for none.</param>
     public WatchReader(EtcdClient client, WatchCreateRequest wanted, CancellationToken cancellation, Metadata? headers = null)
     {
@@ -63,6 +66,12 @@ internal sealed class WatchReader : IDisposable
 
     /// <summary>Whether the watch ends if its member loses the leader. Otherwise it continues at another member.</summary>
     public bool NeedsLeader { get; init; }
+
+    /// <summary>
+    /// Whether a watch without a <see cref="Lane"/> uses a member without a leader until any member has one. It can then start,
+    /// and deliver the history, while the cluster has no quorum.
+    /// </summary>
+    public bool RunsWithoutLeader { get; init; }
 
     /// <summary>Compares the cluster with what the watch has seen when it resumes; null to resume without a check.</summary>
     public WatchContinuity? Continuity { get; init; }
@@ -184,6 +193,12 @@ internal sealed class WatchReader : IDisposable
 
         (Endpoint endpoint, CallOptions options) =
             await Cluster.PrepareStreamAsync(_headers, StartTimeLeft, _cancellation).ConfigureAwait(false);
+        _leaderlessSince = RunsWithoutLeader && endpoint.LacksLeader ? _client.Options.NetworkTime.GetTimestamp() : null;
+        if (_leaderlessSince is not null)
+        {
+            options = options.WithHeaders([.. options.Headers!.Where(entry => entry.Key != ClusterConnection.HasLeader.Key)]);
+        }
+
         _route = new WatchRoute(endpoint, endpoint.Connection, options);
         return await OpenAsync(_route, Lane).ConfigureAwait(false);
     }
@@ -216,7 +231,32 @@ internal sealed class WatchReader : IDisposable
     {
         // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
         Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
+        if (_leaderlessSince is { } since)
+        {
+            return UntilLeaderAsync(next, since);
+        }
+
         return next.IsCompleted || StartTimeLeft is not { } left ? next : LimitAsync(next, left);
+    }
+
+    /// <summary>
+    /// Reports the end of the stream once any member has a leader. Even at the same member the watch needs a new stream, because
+    /// this one would not show the next loss of the leader.
+    /// </summary>
+    private async Task<bool> UntilLeaderAsync(Task<bool> next, long since)
+    {
+        TimeProvider time = _client.Options.NetworkTime;
+        while (time.GetElapsedTime(since) < Endpoint.Patience / 2 || !Cluster.Endpoints.PollReady())
+        {
+            await ((Task)next).WaitAsync(Endpoint.Patience / 2, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (next.IsCompleted)
+            {
+                return await next.ConfigureAwait(false);
+            }
+        }
+
+        Abandon(next);
+        return false;
     }
 
     private async Task<bool> LimitAsync(Task<bool> next, TimeSpan left)
@@ -234,10 +274,12 @@ internal sealed class WatchReader : IDisposable
             return await next.ConfigureAwait(false);
         }
 
-        _ = next.ContinueWith(static ended => ended.Exception, CancellationToken.None,
-            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        Abandon(next);
         throw new TimeoutException("the member does not respond");
     }
+
+    private static void Abandon(Task read) => _ = read.ContinueWith(static ended => ended.Exception, CancellationToken.None,
+        TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     /// <summary>Returns what the caller gets for a response; null for nothing.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
@@ -251,7 +293,7 @@ internal sealed class WatchReader : IDisposable
             && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
 
         // A report without a revision comes from the shared stream, and not from the member.
-        if (response.Header.Revision > 0)
+        if (response.Header.Revision > 0 && _leaderlessSince is null)
         {
             Endpoint?.Succeeded();
         }
@@ -384,7 +426,11 @@ internal sealed class WatchReader : IDisposable
         }
 
         Interrupt(refusal: null);
-        Endpoint?.Degrade(failure);
+        if (_leaderlessSince is null || cause is not null)
+        {
+            Endpoint?.Degrade(failure);
+        }
+
         Cluster.Log.WatchResumed(_next, failure);
         ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "watch"));
         await PauseAsync(s_longestPause).ConfigureAwait(false);

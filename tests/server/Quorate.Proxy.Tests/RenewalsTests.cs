@@ -24,13 +24,65 @@ public sealed class RenewalsTests
         Assert.Equal((5, 7), (response.ID, response.TTL));
     }
 
-    private sealed class Leases : Lease.LeaseBase
+    [Fact]
+    public async Task A_renewal_after_a_revocation_does_not_get_the_response_to_an_earlier_one()
+    {
+        var leases = new RevokedLease();
+        await using FakeServer member = await FakeServer.StartAsync(leases);
+        await using var client = new EtcdClient(member.Endpoint);
+        var renewals = new Renewals(client, [], Supervisor.Default, _ => { });
+        Task<LeaseKeepAliveResponse> before = renewals.RenewAsync(5, CancellationToken.None);
+        await leases.Revoked.Task;
+
+        Task<LeaseKeepAliveResponse> after = renewals.RenewAsync(5, CancellationToken.None);
+        leases.MayRespond.SetResult();
+
+        await before;
+        Assert.Equal(0, (await after).TTL);
+    }
+
+    [Theory]
+    [InlineData(StatusCode.Unavailable, "etcdserver: no leader")]
+    [InlineData(StatusCode.Unknown, "not a primary lessor")]
+    public async Task The_proxy_repeats_a_renewal_when_its_member_loses_the_leader(StatusCode code, string text)
+    {
+        await using FakeServer member = await FakeServer.StartAsync(new Leases(new RpcException(new Status(code, text))));
+        await using var client = new EtcdClient(member.Endpoint);
+
+        Assert.Equal(7, (await new Renewals(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None)).TTL);
+    }
+
+    /// <summary>A member at which the lease is revoked while the response to its first renewal is on its way.</summary>
+    private sealed class RevokedLease : Lease.LeaseBase
+    {
+        public TaskCompletionSource Revoked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource MayRespond { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
+        {
+            while (await requestStream.MoveNext())
+            {
+                long ttl = Revoked.TrySetResult() ? 7 : 0;
+                await MayRespond.Task;
+                await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = ttl });
+            }
+        }
+    }
+
+    private sealed class Leases(RpcException? firstError = null) : Lease.LeaseBase
     {
         public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
             IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
         {
             while (await requestStream.MoveNext())
             {
+                if (Interlocked.Exchange(ref firstError, null) is { } error)
+                {
+                    throw error;
+                }
+
                 await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = 7 });
             }
         }

@@ -39,7 +39,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await FakeServer.StartAsync(_member);
+        _server = await FakeServer.StartAsync(_member, new LeaderHealth(() => _member.HasLeader));
         _client = new EtcdClient(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
         _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()) { Slots = _slots }, [], "", _account);
@@ -213,6 +213,59 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await next;
     }
 
+    [Fact]
+    public async Task Each_watcher_gets_its_own_notice_if_an_event_has_overtaken_the_progress_of_another_range()
+    {
+        MemberStream busy = await JoinAsync(id: 1), quiet = await JoinAsync(id: 2, key: "quiet");
+        Send(s_progress);
+        Assert.True(await busy.Requests.MoveNext(_ending.Token) && await quiet.Requests.MoveNext(_ending.Token));
+        await busy.Responses.WriteAsync(Progress(3));
+        await busy.Responses.WriteAsync(Change(4));
+        await ExpectChangeAsync(4);
+
+        await quiet.Responses.WriteAsync(Progress(3));
+
+        Assert.Equal(new WatchResponse(Progress(4)) { WatchId = 1 }, await NextAsync());
+        Assert.Equal(new WatchResponse(Progress(3)) { WatchId = 2 }, await NextAsync());
+    }
+
+    [Fact]
+    public async Task A_requested_notice_does_not_go_back_to_the_revision_of_a_lagging_member()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        Send(s_progress);
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+
+        await shared.Responses.WriteAsync(Progress(1));
+
+        Assert.Equal(Progress(2), await NextAsync());
+    }
+
+    [Fact]
+    public async Task A_periodic_notice_of_a_lagging_member_is_dropped()
+    {
+        MemberStream shared = await JoinAsync(id: 1, notifies: true);
+
+        await shared.Responses.WriteAsync(new WatchResponse(Progress(1)) { WatchId = 0 });
+        await shared.Responses.WriteAsync(new WatchResponse(Progress(2)) { WatchId = 0 });
+
+        Assert.Equal(new WatchResponse(Progress(2)) { WatchId = 1 }, await NextAsync());
+    }
+
+    [Fact]
+    public async Task A_watch_starts_without_a_leader_and_requires_one_again_when_the_member_has_one()
+    {
+        _member.HasLeader = false;
+        await JoinAsync(id: 1);
+
+        _member.HasLeader = true;
+
+        MemberStream resumed = await AcceptAsync(startRevision: 3);
+        Assert.True(resumed.RequiresLeader);
+        await resumed.Responses.WriteAsync(Change(3));
+        await ExpectChangeAsync(3);
+    }
+
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
 
     private static WatchResponse Change(long revision, int size = 0) => new()
@@ -254,9 +307,9 @@ public sealed class SharedWatchTests : IAsyncLifetime
     /// Creates a watcher and waits until it has received revision 2 from a shared watch. Returns the member's side of the shared
     /// watch's stream.
     /// </summary>
-    private async Task<MemberStream> JoinAsync(long id)
+    private async Task<MemberStream> JoinAsync(long id, string key = "", bool notifies = false)
     {
-        Create(id, startRevision: 0);
+        Send(new() { CreateRequest = new() { WatchId = id, Key = ByteString.CopyFromUtf8(key), ProgressNotify = notifies } });
         await AcceptAsync(startRevision: 0);
         Assert.True(await NextAsync() is { Created: true, Canceled: false });
         MemberStream shared = await AcceptAsync(startRevision: 2);
@@ -277,20 +330,28 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await own.Responses.WriteAsync(end);
     }
 
-    private sealed record MemberStream(
-        IAsyncStreamReader<WatchRequest> Requests, IServerStreamWriter<WatchResponse> Responses, Task Closed);
+    private sealed record MemberStream(IAsyncStreamReader<WatchRequest> Requests,
+        IServerStreamWriter<WatchResponse> Responses, Task Closed, bool RequiresLeader);
 
     /// <summary>A fake member that hands each watch stream to the test once the stream's first request has arrived.</summary>
     private sealed class ScriptedMember : Watch.WatchBase
     {
+        public bool HasLeader { get; set; } = true;
+
         public Channel<MemberStream> Streams { get; } = Channel.CreateUnbounded<MemberStream>();
 
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
             IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
         {
             await requestStream.MoveNext();
+            bool requiresLeader = LeaderHealth.IsRequiredBy(context);
+            if (requiresLeader && !HasLeader)
+            {
+                throw LeaderHealth.NoLeader;
+            }
+
             Task closed = Task.WhenAny(Task.Delay(Timeout.Infinite, context.CancellationToken));
-            Streams.Writer.TryWrite(new MemberStream(requestStream, responseStream, closed));
+            Streams.Writer.TryWrite(new MemberStream(requestStream, responseStream, closed, requiresLeader));
             await closed;
         }
     }

@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Tests;
 using Quorate.Fairness;
+using Quorate.Protocol.Elections;
 using Quorate.Proxy.Api;
 
 namespace Quorate.Proxy.Tests;
@@ -19,5 +20,46 @@ public sealed class UpstreamTests
             new Upstream(client, new Accounts()).CallAsync<string>(new PlainCall(), (_, _) => throw refusal));
         Assert.Equal(refusal.Status, error.Status);
         Assert.Equal("start m3"u8.ToArray(), error.Trailers.GetValueBytes(EtcdException.AdviceTrailer));
+    }
+
+    [Fact]
+    public async Task An_observer_passes_a_member_without_a_leader_and_gets_the_error_only_after_a_response()
+    {
+        var election = new LeaderlessElection();
+        await using FakeServer first = await FakeServer.StartAsync(election), second = await FakeServer.StartAsync(election),
+            third = await FakeServer.StartAsync(election);
+        await using var client = new EtcdClient(first.Endpoint, second.Endpoint, third.Endpoint);
+        var responses = new CountingWriter();
+
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() => new Upstream(client, new Accounts()).StreamAsync(
+            new PlainCall(), responses, (calls, options) => new Election.ElectionClient(calls).Observe(new(), options)));
+
+        Assert.Equal((1, LeaderHealth.NoLeader.Status), (responses.Count, error.Status));
+    }
+
+    /// <summary>Refuses the first stream, and ends each later one after a response.</summary>
+    private sealed class LeaderlessElection : Election.ElectionBase
+    {
+        private int _streams;
+
+        public override async Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream,
+            ServerCallContext context)
+        {
+            if (Interlocked.Increment(ref _streams) > 1)
+            {
+                await responseStream.WriteAsync(new LeaderResponse());
+            }
+
+            throw LeaderHealth.NoLeader;
+        }
+    }
+
+    private sealed class CountingWriter : IServerStreamWriter<LeaderResponse>
+    {
+        public int Count { get; private set; }
+
+        public WriteOptions? WriteOptions { get; set; }
+
+        public Task WriteAsync(LeaderResponse message) => Task.FromResult(++Count);
     }
 }

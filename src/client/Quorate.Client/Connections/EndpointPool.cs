@@ -72,6 +72,20 @@ internal sealed class EndpointPool : IDisposable
         }
     }
 
+    /// <summary>
+    /// Returns whether an endpoint is ready, and checks the others for the next poll. However many callers poll, each endpoint is
+    /// checked at most twice a second.
+    /// </summary>
+    public bool PollReady()
+    {
+        foreach (Endpoint due in _endpoints.Where(each => each.State != EndpointState.Ready && each.Age >= Endpoint.Patience / 2))
+        {
+            _ = due.CheckAsync();
+        }
+
+        return HasReady;
+    }
+
     /// <summary>Whether an endpoint is ready, or may become so in time for a call.</summary>
     public bool HasCandidate(Deadline deadline) => _endpoints.Any(each => each.Trouble is null || MayResume(each, deadline));
 

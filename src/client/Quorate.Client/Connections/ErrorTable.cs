@@ -65,6 +65,9 @@ internal static class ErrorTable
         // etcd 3.4 reports its own time limit with this code (spec 02 §8).
         StatusCode.Unknown when text == "context deadline exceeded" => ErrorTraits.Transient,
 
+        // etcd, and Quorate up to 0.5, may fail a renewal with this code when the leader steps down.
+        StatusCode.Unknown when text == "not a primary lessor" => ErrorTraits.Outage,
+
         // A member or proxy of Quorate names the response if that is what it has no memory for.
         StatusCode.ResourceExhausted => text.StartsWith(EtcdPrefix, StringComparison.Ordinal)
             && !text.Contains(" response ", StringComparison.Ordinal) ? ErrorTraits.Shortage : ErrorTraits.TooLarge,

@@ -20,10 +20,13 @@ internal sealed class LeaderGuard(EtcdClient client, Supervisor supervisor)
 
     private readonly LeaderLoss _loss = new(() => HasLeaderAsync(client), s_pause, TimeProvider.System, supervisor);
 
+    /// <summary>Whether a client requires a leader with these headers.</summary>
+    public static bool IsRequiredBy(Metadata headers) => headers.GetValue(Header) == "true";
+
     /// <summary>Serves a stream until it ends, or until the leader is lost if the client requires one.</summary>
     public async Task RunAsync(ServerCallContext context, Func<CancellationToken, Task> serve)
     {
-        if (context.RequestHeaders.GetValue(Header) != "true")
+        if (!IsRequiredBy(context.RequestHeaders))
         {
             await serve(context.CancellationToken).ConfigureAwait(false);
             return;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -95,14 +96,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         using ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context, window);
         try
         {
-            using AsyncServerStreamingCall<T> stream = await ClientFor(window).OpenAsync((calls, options) =>
-                call(calls, options.WithHeaders(headers)), memory.Token).ConfigureAwait(false);
-            while (await stream.ResponseStream.MoveNext(memory.Token).ConfigureAwait(false))
+            await foreach (T response in ReadAllAsync(ClientFor(window),
+                (calls, options) => call(calls, options.WithHeaders(headers)), memory.Token).ConfigureAwait(false))
             {
-                observe?.Invoke(stream.ResponseStream.Current);
+                observe?.Invoke(response);
                 Task writing = memory.TakeEncoded() is { } rest
                     ? ((GrpcCall)context).Stream.SendAsync(rest, memory.Token)
-                    : responses.WriteAsync(stream.ResponseStream.Current);
+                    : responses.WriteAsync(response);
                 if (!writing.IsCompleted)
                 {
                     // Count what the member sends while the client is slow.
@@ -128,6 +128,43 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
     /// <summary>Returns the account that a call is charged to. The proxy cannot verify tokens, so users have none.</summary>
     public Account AccountOf(ServerCallContext context) => (context as ClientCall)?.Account ?? accounts.Create();
+
+    /// <summary>
+    /// Reads a stream. If its member has no leader, a stream that has delivered nothing moves to the next member. Any other
+    /// fails, because it would repeat responses, but the client's next attempt avoids that member.
+    /// </summary>
+    private static async IAsyncEnumerable<T> ReadAllAsync<T>(EtcdClient members,
+        Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        for (int others = members.Connection.Endpoints.Count - 1; ; others--)
+        {
+            (AsyncServerStreamingCall<T> opened, Endpoint endpoint) =
+                await members.OpenAtAsync(call, cancellation).ConfigureAwait(false);
+            using AsyncServerStreamingCall<T> stream = opened;
+            for (bool mayMove = others > 0; ; mayMove = false)
+            {
+                try
+                {
+                    if (!await stream.ResponseStream.MoveNext(cancellation).ConfigureAwait(false))
+                    {
+                        yield break;
+                    }
+                }
+                catch (RpcException error) when (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
+                {
+                    endpoint.Degrade(error.Status.Detail);
+                    if (mayMove)
+                    {
+                        break;
+                    }
+
+                    throw;
+                }
+
+                yield return stream.ResponseStream.Current;
+            }
+        }
+    }
 
     /// <summary>Whether the response to a write may be large. Then the call must wait for admission before it is sent.</summary>
     private static bool ReturnsPairs(object? write) =>

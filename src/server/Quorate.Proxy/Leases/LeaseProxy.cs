@@ -11,8 +11,7 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Proxy.Leases;
 
 /// <summary>
-/// The lease service of the proxy. It sends the renewals of many clients to a member over a few streams. If several clients renew
-/// the same lease at the same time, it sends only one request.
+/// The lease service of the proxy. It sends the renewals of many clients to a member over a few streams.
 /// </summary>
 /// <param name="renewing">The client for the streams of renewals.</param>
 internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderGuard leader,
@@ -24,7 +23,9 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     private const int Streams = 16;
 
     private readonly RequestPipeline _pipeline = new();
-    private readonly ConcurrentDictionary<(string Caller, long Stream), Renewals> _renewals = [];
+
+    /// <summary>A member ends the streams that require a leader, so only clients that require one may share those.</summary>
+    private readonly ConcurrentDictionary<(string Caller, bool RequiresLeader, long Stream), Renewals> _renewals = [];
 
     public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>
         CallAsync(context, (client, options) => client.LeaseGrantAsync(request, options));
@@ -57,6 +58,7 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     {
         string caller = Upstream.CallerOf(context);
         Metadata headers = Upstream.HeadersOf(context);
+        bool requiresLeader = LeaderGuard.IsRequiredBy(headers);
         return _pipeline.RunAsync(StartNextAsync, LateRenewals.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
             responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
 
@@ -65,9 +67,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
                 ? StreamOf(requestStream.Current.ID).RenewAsync(requestStream.Current.ID, ending)
                 : null;
 
-        Renewals StreamOf(long id) =>
-            _renewals.GetOrAdd((caller, (long)((ulong)id % Streams)), key => new Renewals(renewing, headers, supervisor,
-                ended => _renewals.TryRemove(new KeyValuePair<(string, long), Renewals>(key, ended))));
+        Renewals StreamOf(long id) => _renewals.GetOrAdd((caller, requiresLeader, (long)((ulong)id % Streams)),
+            key => new Renewals(renewing, headers, supervisor, ended => _renewals.TryRemove(KeyValuePair.Create(key, ended))));
     }
 
     private Task<T> CallAsync<T>(ServerCallContext context, Func<Lease.LeaseClient, CallOptions, AsyncUnaryCall<T>> call,

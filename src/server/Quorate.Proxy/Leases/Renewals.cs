@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -25,12 +26,17 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
 
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _writing = new(1, 1);
-    private readonly Dictionary<long, TaskCompletionSource<LeaseKeepAliveResponse>> _waiting = [];
+
+    /// <summary>The requests on the current stream that have no response yet, by lease and in the order of sending.</summary>
+    private readonly Dictionary<long, Queue<TaskCompletionSource<LeaseKeepAliveResponse>>> _waiting = [];
     private AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? _stream;
     private Endpoint? _endpoint;
     private long _answeredAt;
 
-    /// <summary>Renews a lease. If a renewal of the same lease is already under way, returns its answer.</summary>
+    /// <summary>
+    /// Renews a lease with a request of its own. The response to an earlier request would prove nothing, because the lease may
+    /// have been revoked in between.
+    /// </summary>
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
     {
@@ -61,22 +67,8 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
 
     private async Task<LeaseKeepAliveResponse> AskAsync(long id, CancellationToken cancellation)
     {
-        TaskCompletionSource<LeaseKeepAliveResponse>? answer;
-        bool isFirst = false;
-        lock (_lock)
-        {
-            if (!_waiting.TryGetValue(id, out answer))
-            {
-                _waiting[id] = answer = new(TaskCreationOptions.RunContinuationsAsynchronously);
-                isFirst = true;
-            }
-        }
-
-        if (isFirst)
-        {
-            await SendAsync(id).ConfigureAwait(false);
-        }
-
+        var answer = new TaskCompletionSource<LeaseKeepAliveResponse>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await SendAsync(id, answer, cancellation).ConfigureAwait(false);
         for (int waited = 1; ; waited++)
         {
             try
@@ -91,23 +83,35 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
             catch (TimeoutException)
             {
                 // The stream is stuck. End it, so that all waiting renewals are repeated at another member.
-                Fail(_stream, new RpcException(new Status(StatusCode.Unavailable, "no response in time")));
+                if (_stream is { } stuck)
+                {
+                    Fail(stuck, new RpcException(new Status(StatusCode.Unavailable, "no response in time")));
+                }
+
                 throw;
             }
         }
     }
 
-    private async Task SendAsync(long id)
+    private async Task SendAsync(long id, TaskCompletionSource<LeaseKeepAliveResponse> answer, CancellationToken cancellation)
     {
-        await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
+        await _writing.WaitAsync(cancellation).ConfigureAwait(false);
         AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? stream = null;
         try
         {
-            stream = _stream ?? await OpenAsync().ConfigureAwait(false);
+            lock (_lock)
+            {
+                // If this stream fails from now on, the renewal fails with it. So it never waits on a stream that lacks it.
+                (CollectionsMarshal.GetValueRefOrAddDefault(_waiting, id, out _) ??= new(1)).Enqueue(answer);
+                stream = _stream;
+            }
+
+            stream ??= await OpenAsync().ConfigureAwait(false);
             await stream.SendAsync(new LeaseKeepAliveRequest { ID = id }, CancellationToken.None).ConfigureAwait(false);
         }
-        catch (Exception error) when (error is RpcException or EtcdException or InvalidOperationException or IOException)
+        catch (Exception error)
         {
+            // After any error the stream must end: an unsent request would pair later responses with the wrong renewals.
             Fail(stream, error as RpcException ?? new RpcException(new Status(StatusCode.Unavailable, error.Message)));
         }
         finally
@@ -134,13 +138,17 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
             {
                 LeaseKeepAliveResponse response = stream.ResponseStream.Current;
                 Volatile.Write(ref _answeredAt, Stopwatch.GetTimestamp());
-                TaskCompletionSource<LeaseKeepAliveResponse>? answer;
                 lock (_lock)
                 {
-                    _waiting.Remove(response.ID, out answer);
+                    if (stream == _stream && _waiting.TryGetValue(response.ID, out var requests))
+                    {
+                        requests.Dequeue().SetResult(response);
+                        if (requests.Count == 0)
+                        {
+                            _waiting.Remove(response.ID);
+                        }
+                    }
                 }
-
-                answer?.TrySetResult(response);
             }
 
             Fail(stream, new RpcException(new Status(StatusCode.Unavailable, "the stream ended")));
@@ -152,7 +160,9 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         }
         catch (RpcException error)
         {
-            Fail(stream, new RpcException(new Status(error.StatusCode, error.Status.Detail)));
+            // Clients retry by the code, and some members report an outage as UNKNOWN.
+            StatusCode code = error.Is(ErrorTraits.Outage) ? StatusCode.Unavailable : error.StatusCode;
+            Fail(stream, new RpcException(new Status(code, error.Status.Detail)));
         }
         catch (Exception error)
         {
@@ -174,7 +184,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
             }
 
             _stream = null;
-            waiting = [.. _waiting.Values];
+            waiting = [.. _waiting.Values.SelectMany(requests => requests)];
             _waiting.Clear();
         }
 

@@ -22,8 +22,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>The number of requests without a queued answer at which the stream takes no more.</summary>
     private const int MaxUnanswered = 32;
 
-    /// <summary>Guards the watchers. Only the loop that reads the requests changes them, so it reads them without it.</summary>
-    private readonly Lock _lock = new();
+    /// <summary>Only the loop that reads the requests changes the watchers, so it reads them without the lock.</summary>
     private readonly Dictionary<long, Watcher> _watchers = [];
     private readonly ConcurrentQueue<Watcher> _ended = [];
     private readonly CancellationTokenSource _oldToken = new();
@@ -34,6 +33,12 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     private long _nextId;
 
     public AnswerQueue Answers => field ??= new AnswerQueue(QueueBytes, account, () => _evicted.TrySetResult());
+
+    /// <summary>
+    /// Guards the set of watchers, and the revisions of those that share a watch. So no event is queued between the choice of a
+    /// progress notice and its queueing.
+    /// </summary>
+    public Lock Delivery { get; } = new();
 
     public Account Account => account;
 
@@ -170,7 +175,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
 
         long id = request.WatchId != 0 ? request.WatchId : FreeId();
-        lock (_lock)
+        lock (Delivery)
         {
             _watchers[id] = new Watcher(this, shared, id, request, _allAnswered, slot, cancellation);
             _allAnswered = _watchers[id].Answered;
@@ -192,7 +197,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <inheritdoc cref="Watcher.EndAsync"/>
     private async Task<ResponseHeader> RemoveAsync(Watcher watcher)
     {
-        lock (_lock)
+        lock (Delivery)
         {
             _watchers.Remove(watcher.Id);
         }
@@ -248,7 +253,6 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// </summary>
     private async Task SendProgressAsync(Watcher[] watchers, CancellationToken cancellation)
     {
-        const long AllWatchers = -1;
         SharedWatch?[] joined = [.. watchers.Select(watcher => watcher.Joined).Distinct()];
         if (joined.Length == 0 || joined.Contains(null))
         {
@@ -263,12 +267,40 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
 
         // The client applies the answer to all its watchers, also to those that it has created since the request.
-        ResponseHeader least = progress.MinBy(header => header!.Revision)!;
-        lock (_lock)
+        lock (Delivery)
         {
-            if (_watchers.Values.All(watcher => watcher.Joined is not null && watcher.Next > least.Revision))
+            if (_watchers.Count > 0 && _watchers.Values.All(watcher => watcher.Joined is not null))
             {
-                Answers.TryAdd(new WatchResponse { Header = least, WatchId = AllWatchers }, maySplit: false);
+                QueueProgress(progress[0]!);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Clients resume after the revision of a notice. To skip no event and repeat none, it must lie between
+    /// <see cref="Watcher.Reported"/> and <see cref="Watcher.Reached"/> of each watcher that it applies to. Shared watches
+    /// advance independently, so during steady writes no revision may ever suit all. Each watcher then gets its own notice.
+    /// </summary>
+    private void QueueProgress(ResponseHeader header)
+    {
+        const long AllWatchers = -1;
+        long common = _watchers.Values.Min(watcher => watcher.Reached);
+        if (_watchers.Values.All(watcher => watcher.Reported <= common))
+        {
+            Queue(AllWatchers, common, [.. _watchers.Values]);
+            return;
+        }
+
+        foreach (Watcher watcher in _watchers.Values.Where(watcher => watcher.Reported <= watcher.Reached))
+        {
+            Queue(watcher.Id, watcher.Reached, [watcher]);
+        }
+
+        void Queue(long id, long revision, Watcher[] covered)
+        {
+            if (Answers.TryAdd(new WatchResponse { Header = new(header) { Revision = revision }, WatchId = id }, maySplit: false))
+            {
+                Array.ForEach(covered, watcher => watcher.Reported = revision);
             }
         }
     }

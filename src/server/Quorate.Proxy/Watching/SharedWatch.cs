@@ -31,7 +31,7 @@ internal sealed class SharedWatch
     {
         (_metrics, _ended, _delivered) = (metrics, ended, request.StartRevision - 1);
         _memory = new ResponseMemory(first.Account, _ending.Token);
-        _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers);
+        _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers) { RunsWithoutLeader = true };
     }
 
     /// <summary>

@@ -34,7 +34,7 @@ internal sealed class Watcher
     public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
-        _slot = slot;
+        (_slot, Reported) = (slot, request.StartRevision - 1);
         (_stream, _shared, Id, _request, _turn, Next) = (stream, shared, id, request, turn, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
@@ -60,6 +60,14 @@ internal sealed class Watcher
     /// </summary>
     public long Next { get; private set; }
 
+    /// <summary>The revision up to which a member has vouched that all events of this watcher are queued.</summary>
+    public long Reached { get; private set; }
+
+    /// <summary>
+    /// The revision after which the client would resume: that of its last event or notice, or else the one before its start.
+    /// </summary>
+    public long Reported { get; set; }
+
     /// <summary>The shared watch to which the watcher belongs; null while it uses its own.</summary>
     public SharedWatch? Joined { get; private set; }
 
@@ -72,14 +80,17 @@ internal sealed class Watcher
     /// <summary>Delivers a response of the shared watch. Returns false if the client's queue has no room for it.</summary>
     public bool TryDeliver(WatchResponse response)
     {
-        WatchResponse? own = Select(response);
-        if (own is not null && !_stream.Answers.TryAdd(own, _request.Fragment))
+        lock (_stream.Delivery)
         {
-            return false;
-        }
+            WatchResponse? own = Select(response);
+            if (own is not null && !_stream.Answers.TryAdd(own, _request.Fragment))
+            {
+                return false;
+            }
 
-        Advance(response);
-        return true;
+            Advance(response, own);
+            return true;
+        }
     }
 
     /// <summary>Ends the watcher. Returns the header of the last response that it has received.</summary>
@@ -91,6 +102,10 @@ internal sealed class Watcher
         return _header;
     }
 
+    /// <summary>Returns the revision up to which a response completes the events of its watch.</summary>
+    private static long RevisionOf(WatchResponse response) =>
+        response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : response.Header.Revision;
+
     private async Task RunAsync()
     {
         try
@@ -100,7 +115,10 @@ internal sealed class Watcher
                 Joined!.Start();
                 await Left.Task.WaitAsync(_ending.Token).ConfigureAwait(false);
                 Joined.Leave(this);
-                (Joined, _hasFallenBehind) = (null, true);
+                lock (_stream.Delivery)
+                {
+                    (Joined, _hasFallenBehind) = (null, true);
+                }
             }
         }
         catch (OperationCanceledException)
@@ -159,7 +177,11 @@ internal sealed class Watcher
     {
         WatchCreateRequest request = SharedWatches.Comparable(_request);
         request.StartRevision = Next;
-        using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers) { ReportsCreation = true };
+        using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers)
+        {
+            ReportsCreation = true,
+            RunsWithoutLeader = !LeaderGuard.IsRequiredBy(_stream.Headers),
+        };
         using var caughtUp = CancellationTokenSource.CreateLinkedTokenSource(memory.Token);
         Task asking = Task.CompletedTask;
         try
@@ -198,14 +220,15 @@ internal sealed class Watcher
                 }
                 else
                 {
-                    if (Select(response) is { } own && !_stream.Answers.TryAdd(own, _request.Fragment))
+                    WatchResponse? own = Select(response);
+                    if (own is not null && !_stream.Answers.TryAdd(own, _request.Fragment))
                     {
                         using IDisposable window = memory.HoldWindow();
                         await _stream.Answers.AddAsync(own, _request.Fragment, memory.Token).ConfigureAwait(false);
                     }
 
                     memory.Release();
-                    Advance(response);
+                    Advance(response, own);
                 }
 
                 // A shared watch does not wait for a slow client. It would drop the watcher again after a few responses.
@@ -249,7 +272,11 @@ internal sealed class Watcher
             await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
             await _stream.Answers.AddAsync(created, maySplit: false, _ending.Token).ConfigureAwait(false);
             (IsCreated, _header) = (true, response.Header);
-            Next = Next == 0 ? response.Header.Revision + 1 : Next;
+            if (Next == 0)
+            {
+                Advance(response, created);
+            }
+
             NoteAnswer();
         }
     }
@@ -285,14 +312,20 @@ internal sealed class Watcher
     {
         const long AskedFor = -1;
         List<Event> events = [.. response.Events.Where(change => change.Kv.ModRevision >= Next)];
-        bool isProgress = response.Events.Count == 0 && response.WatchId != AskedFor && _request.ProgressNotify;
+
+        // After a move to a member that lags, a notice can be older than what the client already has.
+        bool isProgress = response.Events.Count == 0 && response.WatchId != AskedFor && _request.ProgressNotify
+            && response.Header.Revision >= Reported;
         return events.Count == 0 && !isProgress ? null
             : new WatchResponse { Header = response.Header, WatchId = Id, Events = { events } };
     }
 
-    private void Advance(WatchResponse response)
+    /// <param name="queued">What the client gets of the response; null for nothing.</param>
+    private void Advance(WatchResponse response, WatchResponse? queued)
     {
         _header = response.Header;
-        Next = Math.Max(Next, (response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : response.Header.Revision) + 1);
+        Reached = Math.Max(Reached, RevisionOf(response));
+        Reported = queued is null ? Reported : RevisionOf(queued);
+        Next = Math.Max(Next, Reached + 1);
     }
 }
