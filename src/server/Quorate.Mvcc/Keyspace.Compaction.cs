@@ -30,13 +30,19 @@ public sealed partial class Keyspace
     /// </summary>
     public Task Compact(long revision)
     {
+        BeginCompaction(revision);
+        return PhysicallyCompacted();
+    }
+
+    /// <summary>Like <see cref="Compact"/>, for a caller that does not wait for the removal of the rows.</summary>
+    internal void BeginCompaction(long revision)
+    {
         if (revision > _state.Compacted && revision <= _state.Revision)
         {
             Compacting?.Invoke(revision);
         }
 
         _compactions.Schedule(_state, revision);
-        return PhysicallyCompacted();
     }
 
     /// <summary>Returns a task that completes when the compactions requested so far have removed all their rows.</summary>

@@ -13,6 +13,15 @@ public sealed partial class Backend
     /// <summary>Whether a stored index is being written, so that <see cref="ContinueStoringIndex"/> has work to do.</summary>
     public bool IsStoringIndex => _indexFiles is { IsWriting: true };
 
+    /// <summary>Takes the pages that the last commit has freed out of <see cref="SizeInUse"/>, unless they are read.</summary>
+    internal void ReleasePages()
+    {
+        lock (_commitLock)
+        {
+            _database.ReleasePages();
+        }
+    }
+
     /// <summary>
     /// Starts a new round of checks, in which each page is compared with its checksum again. If the file was deleted, writes a
     /// new one from the open file handle and returns true. The committer calls this at regular intervals.

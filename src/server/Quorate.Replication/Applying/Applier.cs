@@ -368,15 +368,12 @@ internal sealed class Applier : Worker
             ForgetOldEntries(entry.Index);
         }
 
-        if (response is CompactionApplied compaction && error is null)
+        // A physical compaction also waits if an earlier one has already compacted its revision (spec 02 §6).
+        if (proposal is not null && request.Compaction is { Physical: true }
+            && error is null or EtcdException { Kind: EtcdErrorKind.Compacted })
         {
-            if (request.Compaction.Physical && proposal is not null && !compaction.Physical.IsCompleted)
-            {
-                FinishLater(proposal, compaction);
-                return;
-            }
-
-            response = compaction.Response;
+            FinishAfterCompaction(proposal, response, error);
+            return;
         }
 
         Finish(proposal, response, error);
@@ -410,10 +407,10 @@ internal sealed class Applier : Worker
         return EtcdErrors.NoSpace;
     }
 
-    private void FinishLater(PendingProposal proposal, CompactionApplied compaction) =>
-        compaction.Physical.GetAwaiter().OnCompleted(() =>
+    private void FinishAfterCompaction(PendingProposal proposal, object? response, Exception? error) =>
+        _compaction.WhenCommitted(() =>
         {
-            if (proposal.TryFinish(compaction.Response, null))
+            if (proposal.TryFinish(response ?? proposal, error))
             {
                 ReleaseApplied([proposal]);
             }

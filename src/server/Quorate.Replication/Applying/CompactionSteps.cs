@@ -17,6 +17,7 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
     private readonly Backend _backend = stores.Backend;
     private readonly MemberMetrics _metrics = local.Options.Metrics;
     private readonly TimeProvider _time = local.Options.Time;
+    private readonly Queue<(Task Removed, Action Respond)> _waiting = [];
     private long _lastStep = local.Options.Time.GetTimestamp();
     private long _rowsBefore;
     private long? _began;
@@ -29,6 +30,11 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
 
     /// <summary>Forgets the running compaction, because a snapshot has replaced the database.</summary>
     public void Forget() => _began = null;
+
+    /// <summary>
+    /// Runs an action on the committer's thread, once the compactions requested so far are committed and show in the sizes.
+    /// </summary>
+    public void WhenCommitted(Action respond) => _waiting.Enqueue((_keyspace.PhysicallyCompacted(), respond));
 
     public void StepIfDue()
     {
@@ -48,7 +54,18 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
             (_began, _rowsBefore) = (_time.GetTimestamp(), _keyspace.CompactedRows);
             committer.Wake();
         }
+
+        while (_waiting.TryPeek(out (Task Removed, Action Respond) next) && next.Removed.IsCompleted)
+        {
+            AfterCommit(_waiting.Dequeue().Respond);
+        }
     }
+
+    private void AfterCommit(Action action) => batches.Capture(_ =>
+    {
+        _backend.ReleasePages();
+        action();
+    });
 
     private void End(long revision, TimeSpan took)
     {
@@ -59,7 +76,7 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
         uint hash = _keyspace.CompactionHashes.LastOrDefault().Hash;
 
         // Commit at once: the line should have the new sizes, and a defragmentation may be waiting.
-        batches.Capture(_ => local.Log.Info("finished scheduled compaction", ("compact-revision", revision), ("took", took),
+        AfterCommit(() => local.Log.Info("finished scheduled compaction", ("compact-revision", revision), ("took", took),
             ("number-of-keys-compacted", rows), ("hash", hash), ("current-db-size-bytes", _backend.Size),
             ("current-db-size", ByteSize.Format(_backend.Size)), ("current-db-size-in-use-bytes", _backend.SizeInUse),
             ("current-db-size-in-use", ByteSize.Format(_backend.SizeInUse))));

@@ -77,8 +77,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         if (request.Compaction is { } compaction)
         {
             Admit(request, costs: false);
-            Task physical = keyspace.Compact(compaction.Revision);
-            return new CompactionApplied(new CompactionResponse { Header = Header() }, physical);
+            keyspace.BeginCompaction(compaction.Revision);
+            return new CompactionResponse { Header = Header() };
         }
 
         if (request.LeaseGrant is { } grant)
