@@ -157,6 +157,10 @@ public interface IMember
     /// </summary>
     Task<long> RenewLeaseAsync(long id, CancellationToken cancellation);
 
+    /// <summary>Renews a lease for a call, which takes turns with others if renewals have to wait.</summary>
+    internal Task<long> RenewLeaseAsync(long id, ICall? call, CancellationToken cancellation) =>
+        RenewLeaseAsync(id, cancellation);
+
     /// <summary>Reads a lease's TTL and keys on the leader (spec 02 §11.4). The response has no header yet.</summary>
     Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation);
 

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Server.Membership;
@@ -21,7 +22,10 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     private readonly LeaderLocator _leader = new(local);
     private readonly RenewalForwarder _forwarder = new(local);
 
-    public async Task<long> RenewAsync(long id, CancellationToken cancellation)
+    /// <summary>Each renewal outside a batch takes a connection to the leader.</summary>
+    private readonly SlowStart _connections = new(local.Options.Time, local.ContinuationOptions);
+
+    public async Task<long> RenewAsync(long id, ICall? call, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
         if (_forwarder.IsAvailable && leases.Exists(id)
@@ -31,15 +35,16 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
 
         return await OnLeaderAsync(started,
-            () => RenewLocalAsync(id, cancellation), RenewPath, () => new LeaseKeepAliveRequest { ID = id }.ToByteArray(),
+            () => RenewLocalAsync(id, cancellation), (leader, limit) => PostRenewalAsync(leader, id, call, limit),
             body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : null,
             cancellation).ConfigureAwait(false) ?? 0;
     }
 
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
-        await OnLeaderAsync(_time.GetTimestamp(), () => LocalTimeToLiveAsync(id, withKeys, cancellation), LookUpPath,
-            () => LeaseInternal.EncodeRequest(id, withKeys), body => LeaseInternal.DecodeResponse(body), cancellation)
-            .ConfigureAwait(false) ?? Unknown(id);
+        await OnLeaderAsync(_time.GetTimestamp(), () => LocalTimeToLiveAsync(id, withKeys, cancellation),
+            (leader, limit) =>
+                local.Transport.PostLeaseAsync(leader, LookUpPath, LeaseInternal.EncodeRequest(id, withKeys), limit),
+            body => LeaseInternal.DecodeResponse(body), cancellation).ConfigureAwait(false) ?? Unknown(id);
 
     public async Task<long?> RenewLocalAsync(long id, CancellationToken cancellation)
     {
@@ -128,9 +133,23 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
     }
 
+    private async Task<byte[]?> PostRenewalAsync(ClusterMember leader, long id, ICall? call, CancellationToken cancellation)
+    {
+        await _connections.WaitAsync(call, cancellation).ConfigureAwait(false);
+        try
+        {
+            byte[] request = new LeaseKeepAliveRequest { ID = id }.ToByteArray();
+            return await local.Transport.PostLeaseAsync(leader, RenewPath, request, cancellation).ConfigureAwait(false);
+        }
+        finally
+        {
+            _connections.Release();
+        }
+    }
+
     /// <summary>Runs a call here or on the leader, and retries it while leaders change. Null is an unknown lease.</summary>
-    private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere, string path, Func<byte[]> encode,
-        Func<byte[], T> decode, CancellationToken cancellation)
+    private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere,
+        Func<ClusterMember, CancellationToken, Task<byte[]?>> post, Func<byte[], T> decode, CancellationToken cancellation)
     {
         TimeSpan left = _options.RequestTimeout;
         while (left > TimeSpan.Zero)
@@ -154,7 +173,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
                 using var limit = new CancellationTokenSource(left, _time);
                 using var any =
                     CancellationTokenSource.CreateLinkedTokenSource(limit.Token, cancellation, local.Ending, nextLeader);
-                byte[]? body = await local.Transport.PostLeaseAsync(leader, path, encode(), any.Token).ConfigureAwait(false);
+                byte[]? body = await post(leader, any.Token).ConfigureAwait(false);
                 return body is null ? default : decode(body);
             }
             catch (Exception error) when (leader is null

@@ -261,7 +261,11 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// <summary>Transfers leadership to the most up-to-date voter before this member stops. Works once.</summary>
     public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
 
-    public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) => _parts.Leases.RenewAsync(id, cancellation);
+    public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) =>
+        _parts.Leases.RenewAsync(id, call: null, cancellation);
+
+    Task<long> IMember.RenewLeaseAsync(long id, ICall? call, CancellationToken cancellation) =>
+        _parts.Leases.RenewAsync(id, call, cancellation);
 
     public Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         _parts.Leases.TimeToLiveAsync(id, withKeys, cancellation);

@@ -29,9 +29,6 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
     /// <summary>The reason for each URL at which the last request has failed.</summary>
     private readonly ConcurrentDictionary<string, Exception> _failures = new();
 
-    /// <summary>Each renewal outside a batch takes a connection.</summary>
-    private readonly SlowStart _renewals = new(TimeProvider.System);
-
     public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
         urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
 
@@ -63,29 +60,20 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             return bool.Parse(Encoding.UTF8.GetString(body));
         }, _ => null, cancellation);
 
-    public async Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] request, CancellationToken cancellation)
+    public Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] request, CancellationToken cancellation)
     {
         string type = path == RenewalBatch.Path ? "application/octet-stream" : "application/protobuf";
         var query = new Query(HttpMethod.Post, path, Timeout.InfiniteTimeSpan) { Body = (type, request) };
-        SlowStart? slots = path == LeaseRequests.RenewPath ? _renewals : null;
-        await (slots?.WaitAsync(cancellation) ?? Task.CompletedTask).ConfigureAwait(false);
-        try
+        return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
         {
-            return await AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
-            {
-                HttpStatusCode.OK => body,
-                HttpStatusCode.NotFound => null,
-                HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
+            HttpStatusCode.OK => body,
+            HttpStatusCode.NotFound => null,
+            HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
 
-                // A proxy between the members may pass only etcd's paths.
-                HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed when path == RenewalBatch.Path => null,
-                _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
-            }, failure => throw failure, cancellation).ConfigureAwait(false);
-        }
-        finally
-        {
-            slots?.Release();
-        }
+            // A proxy between the members may pass only etcd's paths.
+            HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed when path == RenewalBatch.Path => null,
+            _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
+        }, failure => throw failure, cancellation);
     }
 
     public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)

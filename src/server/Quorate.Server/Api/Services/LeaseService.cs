@@ -60,7 +60,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     {
         services.CheckCall(context);
         return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation),
-            LateRenewals.Updater(id => RenewAsync(new() { ID = id }, context.CancellationToken)), responseStream,
+            LateRenewals.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)), responseStream,
             (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 
@@ -156,14 +156,15 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             await CheckKeysAsync(context, caller, requests.Current.ID).ConfigureAwait(false);
         }
 
-        return RenewAsync(requests.Current, cancellation);
+        return RenewAsync(requests.Current, context, cancellation);
     }
 
-    private async Task<LeaseKeepAliveResponse> RenewAsync(LeaseKeepAliveRequest request, CancellationToken cancellation)
+    private async Task<LeaseKeepAliveResponse> RenewAsync(LeaseKeepAliveRequest request, ServerCallContext context,
+        CancellationToken cancellation)
     {
         using System.Diagnostics.Activity? span = RequestSpans.Begin(request);
         ResponseHeader header = services.Header();
-        long ttl = await services.Member.RenewLeaseAsync(request.ID, cancellation).ConfigureAwait(false);
+        long ttl = await services.Member.RenewLeaseAsync(request.ID, context as ICall, cancellation).ConfigureAwait(false);
         if (ttl > 0 && services.Member.IsLeader)
         {
             services.Member.Options.Metrics.LeasesRenewed.Add();
