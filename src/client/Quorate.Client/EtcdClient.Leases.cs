@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
 
@@ -112,46 +111,10 @@ public partial class EtcdClient
         new(activity, Options.LoggerFactory.CreateLogger(ClientTelemetry.Name), Options.TimeProvider);
 
     /// <summary>Renews a lease once. In the answer, the time to live is 0 if the lease does not exist.</summary>
-    internal async Task<LeaseKeepAliveResponse> RenewLeaseOnceAsync(long id, CancellationToken cancellation = default)
-    {
-        var deadline = new Deadline(Options, Options.CallTimeout);
-        for (int attempt = 1; ; attempt++)
-        {
-            Endpoint? endpoint = null;
-            try
-            {
-                (AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream, endpoint) = await OpenAtAsync(
-                    (calls, options) => new Lease.LeaseClient(calls).LeaseKeepAlive(deadline.ToUtc() is { } end
-                        ? options.WithDeadline(end) : options), cancellation, limit: deadline.Left).ConfigureAwait(false);
-                using (stream)
-                {
-                    await stream.SendAsync(new LeaseKeepAliveRequest { ID = id }, cancellation)
-                        .ConfigureAwait(false);
-                    return await stream.ResponseStream.MoveNext(cancellation).ConfigureAwait(false)
-                        ? stream.ResponseStream.Current
-                        : throw new RpcException(new Status(StatusCode.Unavailable, "the stream ended"));
-                }
-            }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && attempt <= 2 * Connection.Endpoints.Count
-                && Connection.TryReauthenticate(error.Status.Detail))
-            {
-                // The request is repeated with a new token.
-            }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
-                && Connection.HasAttemptsLeft(error, attempt, deadline)
-                && error.Is(ErrorTraits.Retryable))
-            {
-                // A lease can be renewed twice without harm, so the request is repeated at the next member.
-                endpoint?.Degrade(CallFailure.Reason(error));
-                await Connection.PauseAsync(attempt, deadline, cancellation).ConfigureAwait(false);
-            }
-            catch (RpcException error)
-            {
-                cancellation.ThrowIfCancellationRequested();
-                throw CallFailure.Explain(error, isRead: true);
-            }
-        }
-    }
+    /// <remarks>A lease can be renewed twice without harm, so the request may be repeated like a read.</remarks>
+    internal Task<LeaseKeepAliveResponse> RenewLeaseOnceAsync(long id, CancellationToken cancellation = default) =>
+        CallAsync(new LeaseKeepAliveRequest { ID = id }, static (calls, options, request) =>
+            DuplexCalls.AsUnary(() => new Lease.LeaseClient(calls).LeaseKeepAlive(options), request), isRead: true, cancellation);
 
     /// <returns>The lease, and the timestamp of the request. The member may have created the lease right then.</returns>
     private async Task<(LeaseInfo Lease, long Asked)> GrantLeaseAsync(TimeSpan ttl, long id, bool mayRepeat,

@@ -62,6 +62,9 @@ internal sealed class LockQueueEntry
         }
     }
 
+    /// <summary>Like <see cref="Lost"/> for an entry that owns its session, but it does not start the watch early.</summary>
+    public CancellationToken Ended => _end.Token;
+
     public bool IsLost => _hasLeft ? _wasLost : _end.IsLoss;
 
     private EtcdClient Client => _session.Client;

@@ -38,11 +38,17 @@ public static partial class ChildProcess
     /// the reason why the command could not be started (code 1).
     /// </returns>
     public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
-        bool hasInput)
+        bool hasInput) => Run(words, environment, hasInput, TimeSpan.Zero, CancellationToken.None);
+
+    /// <summary>Runs a command that can be stopped.</summary>
+    /// <param name="grace">The time between SIGTERM and SIGKILL. Windows ends the processes at once.</param>
+    /// <param name="stop">Ends the command and its descendants. The thread that cancels it waits for that.</param>
+    internal static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
+        bool hasInput, TimeSpan grace, CancellationToken stop)
     {
         if (OperatingSystem.IsWindows())
         {
-            return WindowsChildProcess.Run(words, environment, hasInput);
+            return WindowsChildProcess.Run(words, environment, hasInput, stop);
         }
 
         Dictionary<string, string> all = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
@@ -65,6 +71,8 @@ public static partial class ChildProcess
                 : $"exec: {GoText.Quote(words[0])}: executable file not found in $PATH");
         }
 
+        // The disposal waits for a running callback, so the method does not return before the descendants have ended too.
+        using CancellationTokenRegistration stopping = stop.Register(() => ProcessTree.End(process, grace));
         int status;
         while (WaitPid(process, out status, 0) < 0)
         {

@@ -11,7 +11,7 @@ internal static class WindowsChildProcess
     private const int PathNotFound = 3;
 
     public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
-        bool hasInput)
+        bool hasInput, CancellationToken stop)
     {
         var start = new ProcessStartInfo(words[0], words.Skip(1)) { RedirectStandardInput = !hasInput };
         foreach ((string name, string value) in environment)
@@ -21,7 +21,7 @@ internal static class WindowsChildProcess
 
         try
         {
-            int code = Wait(start);
+            int code = Wait(start, stop);
             return (code, code == 0 ? null : $"exit status {code}");
         }
         catch (Exception error) when (error is Win32Exception or InvalidOperationException)
@@ -36,7 +36,7 @@ internal static class WindowsChildProcess
         try
         {
             using var signals = new StopSignals(signal => signal.Cancel = true);
-            Environment.Exit(Wait(new ProcessStartInfo(words[0], words.Skip(1))));
+            Environment.Exit(Wait(new ProcessStartInfo(words[0], words.Skip(1)), CancellationToken.None));
             throw new UnreachableException();
         }
         catch (Win32Exception error)
@@ -45,7 +45,7 @@ internal static class WindowsChildProcess
         }
     }
 
-    private static int Wait(ProcessStartInfo start)
+    private static int Wait(ProcessStartInfo start, CancellationToken stop)
     {
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardInput)
@@ -53,6 +53,7 @@ internal static class WindowsChildProcess
             process.StandardInput.Close();
         }
 
+        using CancellationTokenRegistration stopping = stop.Register(() => process.Kill(entireProcessTree: true));
         process.WaitForExit();
         return process.ExitCode;
     }

@@ -66,7 +66,7 @@ public sealed class LockCommandTests
         public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
         {
             Deleted = request.Key.ToStringUtf8();
-            return Task.FromResult(new DeleteRangeResponse());
+            return Task.FromResult(new DeleteRangeResponse { Deleted = 1 });
         }
     }
 

@@ -17,12 +17,7 @@ internal sealed class AttemptInvoker(CallInvoker calls) : CallInvoker
         string? host, CallOptions options, TRequest request)
     {
         NeedsLeader = !IsLocal(request);
-        if (NeedsLeader && options.Headers?.Get(ClusterConnection.HasLeader.Key) is null)
-        {
-            options = options.WithHeaders([.. options.Headers ?? Metadata.Empty, ClusterConnection.HasLeader]);
-        }
-
-        return calls.AsyncUnaryCall(method, host, options, request);
+        return calls.AsyncUnaryCall(method, host, NeedsLeader ? RequireLeader(options) : options, request);
     }
 
     public override TResponse BlockingUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method, string? host,
@@ -38,7 +33,10 @@ internal sealed class AttemptInvoker(CallInvoker calls) : CallInvoker
 
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions options) =>
-        calls.AsyncDuplexStreamingCall(method, host, options);
+        calls.AsyncDuplexStreamingCall(method, host, RequireLeader(options));
+
+    private static CallOptions RequireLeader(CallOptions options) => options.Headers?.Get(ClusterConnection.HasLeader.Key) is null
+        ? options.WithHeaders([.. options.Headers ?? Metadata.Empty, ClusterConnection.HasLeader]) : options;
 
     private static bool IsLocal(object request) => request switch
     {

@@ -22,4 +22,28 @@ internal static class DuplexCalls
             throw new RpcException(new Status(StatusCode.Unavailable, error.Message, error));
         }
     }
+
+    /// <summary>Presents a stream with one request and one response as a unary call, so that it is retried like one.</summary>
+    public static AsyncUnaryCall<TResponse> AsUnary<TRequest, TResponse>(Func<AsyncDuplexStreamingCall<TRequest, TResponse>> open,
+        TRequest request)
+    {
+        AsyncDuplexStreamingCall<TRequest, TResponse>? call = null;
+        Task<TResponse> response = ExchangeAsync();
+
+        // Nobody awaits the response of a call that was given up.
+        _ = response.ContinueWith(static ended => ended.Exception, CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        return new(response, Task.FromResult(Metadata.Empty), () => call!.GetStatus(), () => [], () => call?.Dispose());
+
+        async Task<TResponse> ExchangeAsync()
+        {
+            using (call = open())
+            {
+                await call.SendAsync(request, CancellationToken.None).ConfigureAwait(false);
+                return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
+                    ? call.ResponseStream.Current
+                    : throw new RpcException(new Status(StatusCode.Unavailable, "the stream ended"));
+            }
+        }
+    }
 }

@@ -6,12 +6,6 @@ namespace Quorate.Client.Leasing;
 /// <summary>A lease that a <see cref="LeaseKeeper"/> renews. The lock of the keeper guards its times.</summary>
 internal sealed class KeptLease : IDisposable
 {
-    /// <summary>
-    /// The part of its time to live after which a lease counts as lost if it was not renewed. In the rest of the time the cluster
-    /// still keeps its keys, so holders can stop their work before their successors start.
-    /// </summary>
-    public const double UsualTrustedPart = 0.8;
-
     /// <summary>Timers accept 49 days at most. Longer leases are renewed as if they had this time to live.</summary>
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(30);
 
@@ -45,14 +39,13 @@ internal sealed class KeptLease : IDisposable
 
     public long Id { get; }
 
-    /// <inheritdoc cref="UsualTrustedPart"/>
-    public required double TrustedPart { get; init; }
+    public required RenewalOptions Options { get; init; }
 
     /// <summary>The time until the next renewal. The rest of the trusted part is the outage that the lease outlasts.</summary>
     public TimeSpan UntilDue => Interval - _time.GetElapsedTime(RenewedAt);
 
     /// <summary>The time between two renewals.</summary>
-    public TimeSpan Interval => Ttl / 6;
+    public TimeSpan Interval => Ttl / Options.RenewalsPerTtl;
 
     /// <summary>How often <see cref="Interrupted"/> was raised.</summary>
     public int Interruptions => Volatile.Read(ref _interruptions);
@@ -90,9 +83,12 @@ internal sealed class KeptLease : IDisposable
     public void Renew(TimeSpan ttl)
     {
         (Ttl, RenewedAt, AskedAt) = (ttl < s_longest ? ttl : s_longest, AskedAt ?? RenewedAt, null);
-        Volatile.Write(ref _trustedUntil, RenewedAt + (long)(Ttl.TotalSeconds * TrustedPart * _time.TimestampFrequency));
-        TimeSpan left = (Ttl * TrustedPart) - _time.GetElapsedTime(RenewedAt);
-        _expiry.Change(left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        if (Ttl * Options.TrustedPart is { } trusted)
+        {
+            Volatile.Write(ref _trustedUntil, RenewedAt + (long)(trusted.TotalSeconds * _time.TimestampFrequency));
+            TimeSpan left = trusted - _time.GetElapsedTime(RenewedAt);
+            _expiry.Change(left > TimeSpan.Zero ? left : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        }
     }
 
     public void Interrupt()

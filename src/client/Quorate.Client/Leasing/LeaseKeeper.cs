@@ -6,9 +6,8 @@ using Quorate.Protocol;
 namespace Quorate.Client.Leasing;
 
 /// <summary>
-/// Renews all leases of a client over one stream. Each lease is renewed when a sixth of its time to live has passed. If the
-/// stream ends or an answer is late, the keeper continues at another member. A lease that could not be renewed in time counts as
-/// lost.
+/// Renews all leases of a client over one stream, each by its <see cref="RenewalOptions"/>. If the stream ends or an answer is
+/// late, the keeper continues at another member. A lease that could not be renewed in time counts as lost.
 /// </summary>
 internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposable
 {
@@ -34,7 +33,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
     /// <summary>Starts to renew a lease. If the lease is already being renewed, the existing object is returned.</summary>
     /// <param name="asked">The timestamp of the request that granted or renewed the lease.</param>
-    public KeptLease Keep(long id, TimeSpan ttl, long asked, double trustedPart = KeptLease.UsualTrustedPart)
+    public KeptLease Keep(long id, TimeSpan ttl, long asked, RenewalOptions? options = null)
     {
         lock (_lock)
         {
@@ -44,7 +43,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
                 _leases[id] = lease = new KeptLease(id, connection.Log, _time, Lose)
                 {
                     AskedAt = asked,
-                    TrustedPart = trustedPart,
+                    Options = options ?? RenewalOptions.Default,
                 };
                 ClientTelemetry.Leases.Add(1);
                 lease.Renew(ttl);
@@ -143,6 +142,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         while (!IsIdle())
         {
             Endpoint? endpoint = null;
+            EtcdException? refusal = null;
             string? failure;
             try
             {
@@ -161,7 +161,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             catch (Exception error)
             {
                 // No error may end the loop, because all later leases of the client would expire too.
-                failure = CallFailure.Reason(error);
+                (failure, refusal) = (CallFailure.Reason(error), AsLastingRefusal(error));
             }
 
             if (failure is not null && !_closing.IsCancellationRequested)
@@ -169,6 +169,10 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
                 if (!connection.TryReauthenticate(failure))
                 {
                     endpoint?.Degrade(failure);
+                    if (refusal is not null)
+                    {
+                        Array.ForEach(All(), lease => lease.Options.Responses?.TryComplete(refusal));
+                    }
                 }
 
                 Array.ForEach(All(), lease => lease.Interrupt());
@@ -237,7 +241,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             KeptLease? lease;
             lock (_lock)
             {
-                if (_leases.TryGetValue(answer.ID, out lease) && answer.TTL > 0)
+                lease = _leases.GetValueOrDefault(answer.ID);
+                lease?.Options.Responses?.TryWrite(answer);
+                if (lease is not null && answer.TTL > 0)
                 {
                     lease.Renew(TimeSpan.FromSeconds(answer.TTL));
                     lease = null;
@@ -297,6 +303,11 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             connection.Log.LeaseLost(lease.Id.ToString("x", CultureInfo.InvariantCulture));
         }
     }
+
+    /// <summary>Returns the error for users if another member or a later attempt would refuse too; otherwise null.</summary>
+    private static EtcdException? AsLastingRefusal(Exception error) =>
+        (error is RpcException call ? CallFailure.Translate(call) : error) is EtcdException { IsTransient: false } refusal
+        && refusal.Is(ErrorTraits.Refused) && !refusal.Is(ErrorTraits.Shortage) ? refusal : null;
 
     private static bool IsDue(KeptLease lease) => lease.AskedAt is null && lease.UntilDue <= TimeSpan.Zero;
 

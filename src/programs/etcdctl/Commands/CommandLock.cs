@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client;
+using Quorate.Client.Leasing;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdctl.Commands;
@@ -29,22 +30,35 @@ internal sealed class CommandLock : IAsyncDisposable
     /// <summary>The revision of the cluster when the lock was acquired.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>Cancelled when the lease has ended.</summary>
-    public CancellationToken Expired => _session.Lost;
+    /// <summary>Cancelled when the lease has ended or was not renewed in time, or the key was deleted.</summary>
+    public CancellationToken Lost { get; private set; }
+
+    /// <summary>The time to live that the cluster has granted.</summary>
+    public TimeSpan Ttl => _session.Lease.Ttl;
 
     /// <param name="ttl">The time to live of the lease in seconds; 0 or less for the default.</param>
-    public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
+    /// <param name="warnsEarly">
+    /// Whether <see cref="Lost"/> leaves a fifth of the time to live to stop the work. If nothing stops it, it is better to
+    /// continue the renewals for the whole time.
+    /// </param>
+    public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl, bool warnsEarly,
         CancellationToken cancellation)
     {
         // The call may be repeated at another member: a second lease has no keys, and expires.
         var grant = new LeaseGrantRequest { TTL = ttl > 0 ? ttl : DefaultTtl };
-        LeaseGrantResponse granted = await client.CallAsync((calls, options) => new Lease.LeaseClient(calls)
-            .LeaseGrantAsync(grant, options), isRead: true, cancellation).ConfigureAwait(false);
+        TimeProvider time = client.Options.TimeProvider;
+        long asked = 0;
+        LeaseGrantResponse granted = await client.CallAsync((calls, options) =>
+        {
+            asked = time.GetTimestamp();
+            return new Lease.LeaseClient(calls).LeaseGrantAsync(grant, options);
+        }, isRead: true, cancellation).ConfigureAwait(false);
+        (long start, RenewalOptions renewal) =
+            warnsEarly ? (asked, RenewalOptions.Default) : (time.GetTimestamp(), new RenewalOptions { TrustedPart = 1 });
 
-        // The name may be any bytes, so it is the namespace of a queue without a name. Nothing stops a child command when the
-        // lease is in danger, so the renewal continues for the whole time to live.
-        var session = new EtcdSession(client.InNamespace(name), client.Connection.Leases.Keep(granted.ID,
-            TimeSpan.FromSeconds(granted.TTL), client.Options.TimeProvider.GetTimestamp(), trustedPart: 1));
+        // The name may be any bytes, so it is the namespace of a queue without a name.
+        var session = new EtcdSession(client.InNamespace(name),
+            client.Connection.Leases.Keep(granted.ID, TimeSpan.FromSeconds(granted.TTL), start, renewal));
         var held = new CommandLock(client, session);
         try
         {
@@ -52,7 +66,7 @@ internal sealed class CommandLock : IAsyncDisposable
             LockQueueEntry entry = (await LockQueueEntry.AcquireAsync(session, ownsSession: true,
                 new LockQueue("") { CountsAllKeys = true }, value, CancellationToken.None, CancellationToken.None)
                 .WaitAsync(cancellation).ConfigureAwait(false))!;
-            (held.Key, held.Revision) = (session.Client.FullKey(entry.Key).Wire, entry.AcquiredAt);
+            (held.Key, held.Revision, held.Lost) = (session.Client.FullKey(entry.Key).Wire, entry.AcquiredAt, entry.Ended);
             return held;
         }
         catch
@@ -64,9 +78,17 @@ internal sealed class CommandLock : IAsyncDisposable
 
     /// <summary>Deletes the key. No later holder has the same one, so the request does no harm if it arrives late.</summary>
     /// <param name="isHurried">Whether the user has asked the command to end, so that it must not wait for long.</param>
-    public Task ReleaseAsync(bool isHurried) => _client.CallAsync(
-        (calls, options) => new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options),
-        isRead: true, timeout: isHurried ? s_releaseTimeout : s_patientTimeout);
+    /// <returns>False if the key was already gone, and no earlier attempt of this call can have deleted it.</returns>
+    public async Task<bool> ReleaseAsync(bool isHurried)
+    {
+        int attempts = 0;
+        DeleteRangeResponse response = await _client.CallAsync((calls, options) =>
+        {
+            attempts++;
+            return new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options);
+        }, isRead: true, timeout: isHurried ? s_releaseTimeout : s_patientTimeout).ConfigureAwait(false);
+        return response.Deleted > 0 || attempts > 1;
+    }
 
     /// <summary>Revokes the lease.</summary>
     public async ValueTask DisposeAsync() => await _session.DisposeAsync().AsTask().WaitAsync(s_releaseTimeout)

@@ -1,5 +1,7 @@
+using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Leasing;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
@@ -178,73 +180,94 @@ internal static class LeaseCommands
     {
         long id = IdOf(context, "lease keep-alive command needs lease ID as argument");
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        Printer printer = context.Printer;
-        while (true)
+        bool once = context.Flags.Get(s_once);
+        try
         {
-            LeaseKeepAliveResponse response = await RenewAsync(client, id).ConfigureAwait(false);
-            bool once = context.Flags.Get(s_once);
-            if (response.TTL <= 0)
+            await foreach (LeaseKeepAliveResponse response in KeepAsync(client, id).ConfigureAwait(false))
             {
+                PrintRenewal(context.Printer, response);
                 if (once)
                 {
-                    throw new CommandException(ExitCodes.BadConnection, EtcdErrors.LeaseNotFound.Message);
+                    return ExitCodes.Success;
                 }
-
-                if (printer.IsSimple)
-                {
-                    printer.Line($"lease {GoText.LeaseId(id)} expired or revoked.");
-                }
-
-                return ExitCodes.Success;
             }
+        }
+        catch (EtcdException error)
+        {
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
+        }
 
-            printer.Print(response.Header, () => printer.Line($"lease {GoText.LeaseId(id)} keepalived with TTL({response.TTL})"),
-            json => json.Object(() =>
-            {
-                json.HeaderFields(response.Header);
-                json.Name("ID").Raw($"{response.ID}");
-                json.Name("TTL").Raw($"{response.TTL}");
-            }),
-            () =>
-            {
-                printer.HeaderFields(response.Header);
-                printer.Field("ID", Id(printer, response.ID));
-                printer.Field("TTL", response.TTL);
-            });
-            if (once)
-            {
-                return ExitCodes.Success;
-            }
+        if (once)
+        {
+            throw new CommandException(ExitCodes.BadConnection, EtcdErrors.LeaseNotFound.Message);
+        }
 
-            await Task.Delay(RenewalPause(response.TTL)).ConfigureAwait(false);
+        if (context.Printer.IsSimple)
+        {
+            context.Printer.Line($"lease {GoText.LeaseId(id)} expired or revoked.");
+        }
+
+        return ExitCodes.Success;
+    }
+
+    /// <summary>
+    /// Has the client renew a lease as often as etcd's tool does, and returns the responses until the lease is gone. No outage
+    /// ends that, because a new leader gives every lease its full time again.
+    /// </summary>
+    private static async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAsync(EtcdClient client, long id)
+    {
+        long asked = client.Options.TimeProvider.GetTimestamp();
+        LeaseKeepAliveResponse response = await RenewFirstAsync(client, id).ConfigureAwait(false);
+        if (response.TTL <= 0)
+        {
+            yield break;
+        }
+
+        yield return response;
+
+        // Output that nobody reads must not stop the renewals.
+        var responses = Channel.CreateBounded<LeaseKeepAliveResponse>(
+            new BoundedChannelOptions(capacity: 16) { FullMode = BoundedChannelFullMode.DropOldest });
+        client.Connection.Leases.Keep(id, TimeSpan.FromSeconds(response.TTL), asked,
+            new RenewalOptions { TrustedPart = null, RenewalsPerTtl = 3, Responses = responses });
+        await foreach (LeaseKeepAliveResponse next in responses.Reader.ReadAllAsync().TakeWhile(next => next.TTL > 0)
+            .ConfigureAwait(false))
+        {
+            yield return next;
         }
     }
 
-    /// <summary>A third of a TTL in seconds, but at most a day: a lease can last longer than a timer of .NET.</summary>
-    internal static TimeSpan RenewalPause(long ttl) => TimeSpan.FromSeconds(Math.Min(ttl / 3.0, TimeSpan.SecondsPerDay));
-
-    /// <summary>
-    /// Renews a lease once. While no member is available, repeats the request; renewing a lease twice is harmless. Once the lease
-    /// has expired, the answer says so.
-    /// </summary>
-    private static async Task<LeaseKeepAliveResponse> RenewAsync(EtcdClient client, long id)
+    /// <summary>Waits for a member that can renew the lease. Its response has the TTL, which the keeper needs.</summary>
+    private static async Task<LeaseKeepAliveResponse> RenewFirstAsync(EtcdClient client, long id)
     {
+        var backoff = new Backoff(client.Options.TimeProvider);
         while (true)
         {
             try
             {
                 return await client.RenewLeaseOnceAsync(id).ConfigureAwait(false);
             }
-            catch (EtcdException error) when (error.Code == StatusCode.Unavailable)
+            catch (EtcdException error) when (error.IsTransient)
             {
-                await Task.Delay(TimeSpan.FromMilliseconds(500)).ConfigureAwait(false);
-            }
-            catch (EtcdException error)
-            {
-                throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
+                await backoff.PauseAsync(CancellationToken.None).ConfigureAwait(false);
             }
         }
     }
+
+    private static void PrintRenewal(Printer printer, LeaseKeepAliveResponse response) => printer.Print(response.Header,
+        () => printer.Line($"lease {GoText.LeaseId(response.ID)} keepalived with TTL({response.TTL})"),
+        json => json.Object(() =>
+        {
+            json.HeaderFields(response.Header);
+            json.Name("ID").Raw($"{response.ID}");
+            json.Name("TTL").Raw($"{response.TTL}");
+        }),
+        () =>
+        {
+            printer.HeaderFields(response.Header);
+            printer.Field("ID", Id(printer, response.ID));
+            printer.Field("TTL", response.TTL);
+        });
 
     private static async Task<T> CallAsync<T>(CtlContext context, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)
     {

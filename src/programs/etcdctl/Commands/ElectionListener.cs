@@ -1,0 +1,85 @@
+using Quorate.Client;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>
+/// Follows the leader of an election with reads and watches, which leave a member that is cut off. The election service would
+/// not do: at Quorate 0.5 and earlier, its stream stays open there and shows the old leader.
+/// </summary>
+/// <param name="report">Called once for each leader and each proclamation.</param>
+internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<RangeResponse> report)
+{
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
+
+    private readonly KeyRange _candidates = KeyRange.Prefix((byte[])[.. name, (byte)'/']);
+    private KeyValue? _reported;
+
+    /// <summary>Listens until it is cancelled, through any outage.</summary>
+    /// <exception cref="EtcdException">The cluster refuses the user.</exception>
+    public async Task RunAsync(CancellationToken cancellation)
+    {
+        while (!cancellation.IsCancellationRequested)
+        {
+            try
+            {
+                if (await FollowLeaderAsync(cancellation).ConfigureAwait(false))
+                {
+                    continue;
+                }
+            }
+            catch (Exception error) when (cancellation.IsCancellationRequested || error is EtcdException { IsTransient: true })
+            {
+                // The loop ends, or reads the leader again.
+            }
+
+            await Task.Delay(s_pause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Returns true when the leader's key is deleted, and false if the watch ends before that.</summary>
+    private async Task<bool> FollowLeaderAsync(CancellationToken cancellation)
+    {
+        var oldest = new RangeRequest
+        {
+            Key = _candidates.Key,
+            RangeEnd = _candidates.End,
+            SortTarget = RangeRequest.Types.SortTarget.Create,
+            SortOrder = RangeRequest.Types.SortOrder.Ascend,
+            Limit = 1,
+        };
+        RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(oldest, options),
+            isRead: true, cancellation).ConfigureAwait(false);
+        KeyValue? leader = read.Kvs.FirstOrDefault();
+        Report(read.Header, leader);
+
+        WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = read.Header.Revision + 1 });
+        using var watch = new WatchReader(client, changes, cancellation) { EndsAfterInterruption = true };
+        while (await watch.ReadAsync().ConfigureAwait(false) is { Canceled: false } response)
+        {
+            // Without a leader, the first candidate wins.
+            foreach (Event change in response.Events.Where(change => leader is null || change.Kv.Key == leader.Key))
+            {
+                if (change.Type == Event.Types.EventType.Delete)
+                {
+                    return true;
+                }
+
+                leader = change.Kv;
+                Report(new ResponseHeader(response.Header) { Revision = leader.ModRevision }, leader);
+            }
+        }
+
+        return false;
+    }
+
+    private void Report(ResponseHeader header, KeyValue? leader)
+    {
+        if (leader is not null && !leader.Equals(_reported))
+        {
+            _reported = leader;
+            report(new RangeResponse { Header = header, Count = 1, Kvs = { leader } });
+        }
+    }
+}

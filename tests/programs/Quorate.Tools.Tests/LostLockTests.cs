@@ -1,0 +1,61 @@
+using Quorate.Client;
+using Quorate.Testing;
+
+namespace Quorate.Tools.Tests;
+
+/// <summary>What "etcdctl lock" does if it loses the lock while its command runs.</summary>
+[Collection("console")]
+[LinuxOnly]
+public sealed class LostLockTests : IDisposable
+{
+    private const string Lost = "Error: lock lost while the command was running";
+
+    /// <summary>Writes its process id into a file, and runs until that is deleted.</summary>
+    private const string Step = """echo $$ > "$0.new"; mv "$0.new" "$0"; while [ -e "$0" ]; do sleep 0.02; done""";
+
+    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("quorate-lock-");
+
+    private string Marker => Path.Combine(_folder.FullName, "running");
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    [Theory]
+    [InlineData(true, 0, 1)]
+    [InlineData(false, 0, 1)]
+    [InlineData(true, 7, 7)]
+    public async Task A_lost_lock_is_reported_and_is_a_failure(bool revokes, int commandCode, int expected)
+    {
+        (int code, _, string error) =
+            await LoseAsync(revokes, ["--", "sh", "-c", $"{Step}; exit {commandCode}", Marker], () => File.Delete(Marker));
+
+        Assert.Equal(expected, code);
+        Assert.Contains(Lost, error);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData("trap '' TERM;")]
+    public async Task Kill_on_loss_ends_a_script_and_the_step_that_it_runs(string trap)
+    {
+        (int code, _, string error) =
+            await LoseAsync(revokes: true, ["--kill-on-loss", "--", "sh", "-c", """sh -c "$1" "$0"; :""", Marker, trap + Step]);
+
+        Assert.Equal(255, code);
+        Assert.Contains(Lost, error);
+        Assert.Contains("Error: signal: terminated", error);
+        string step = (await File.ReadAllTextAsync(Marker)).Trim();
+        await Eventually.HoldsAsync(() => !Directory.Exists($"/proc/{step}/cwd"));
+    }
+
+    private async Task<(int, string, string)> LoseAsync(bool revokes, string[] words, Action? afterwards = null)
+    {
+        await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
+        Task<(int, string, string)> running =
+            InProcessEtcdctl.RunAsync([$"--endpoints={cluster.Endpoints[0]}", "lock", "--ttl=20", "door", .. words]);
+        await Eventually.HoldsAsync(() => File.Exists(Marker) || running.IsCompleted);
+        EtcdPair key = Assert.Single(await cluster.Client.GetPrefixAsync("door/"));
+        await (revokes ? cluster.Client.RevokeLeaseAsync(key.Lease) : cluster.Client.DeleteAsync(key.KeyText));
+        afterwards?.Invoke();
+        return await running.WaitAsync(TimeSpan.FromMinutes(1));
+    }
+}
