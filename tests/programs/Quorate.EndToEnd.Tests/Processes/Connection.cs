@@ -29,7 +29,7 @@ public sealed class Connection : IDisposable
             MaxReceiveMessageSize = null,
         });
         CallInvoker calls = _channel.CreateCallInvoker();
-        calls = through?.Invoke(calls) ?? calls;
+        Invoker = calls = through?.Invoke(calls) ?? calls;
         Kv = new KV.KVClient(calls);
         Leases = new Lease.LeaseClient(calls);
         Watches = new Watch.WatchClient(calls);
@@ -37,6 +37,8 @@ public sealed class Connection : IDisposable
         Maintenance = new Maintenance.MaintenanceClient(calls);
         Auth = new Quorate.Protocol.Auth.AuthClient(calls);
     }
+
+    public CallInvoker Invoker { get; }
 
     public KV.KVClient Kv { get; }
 

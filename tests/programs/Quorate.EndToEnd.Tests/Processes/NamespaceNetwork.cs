@@ -52,6 +52,14 @@ public sealed class NamespaceNetwork : IAsyncDisposable
     public Task SetLinkAsync(Host host, bool up) =>
         IpAsync("-n", Switch, "link", "set", $"p{_namespaces.IndexOf(host.NetworkNamespace!)}", up ? "up" : "down");
 
+    /// <summary>Limits the rate at which a host receives, such as to "4mbit". Null ends the limit.</summary>
+    public Task ThrottleAsync(Host host, string? rate)
+    {
+        string port = $"p{_namespaces.IndexOf(host.NetworkNamespace!)}";
+        string change = rate is null ? $"del dev {port} root" : $"add dev {port} root tbf rate {rate} burst 16k latency 200ms";
+        return Command.OutputAsync("tc", ["-n", Switch, "qdisc", .. change.Split(' ')]);
+    }
+
     /// <summary>Delays all packets between a host and the switch, in each direction. It needs Python.</summary>
     public async Task DelayAsync(Host host, TimeSpan delay)
     {

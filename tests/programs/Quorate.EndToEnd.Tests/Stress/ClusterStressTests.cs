@@ -14,7 +14,7 @@ namespace Quorate.EndToEnd.Tests.Stress;
 public sealed class ClusterStressTests(ITestOutputHelper output)
 {
     /// <summary>Begins a round in which the shortages hit members, and the disks of both followers hang.</summary>
-    private const int UsualSeed = 14001;
+    private const int UsualSeed = 17239;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-stress-").FullName;
     private readonly Totals _totals = new();
@@ -43,7 +43,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
         Directory.Delete(_folder, recursive: true);
     }
 
-    private static int? Setting(string name) =>
+    internal static int? Setting(string name) =>
         Environment.GetEnvironmentVariable(name) is { Length: > 0 } text ? int.Parse(text) : null;
 
     /// <summary>The seeds from 1 on form rounds, each of which has all kinds in an order of its own.</summary>
@@ -74,7 +74,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
             int seed = first + done;
             FaultKind kind = KindOf(seed, kinds);
             _stage = $"fault {done + 1}, seed {seed}: {kind.Name}";
-            await TryAsync(deployment, jobs, kind, RandomFrom(seed));
+            await TryAsync(deployment, jobs, kind, seed);
             await periodic.GrowWalAsync(megabytes: 3);
             await periodic.CheckAsync($"seed {seed}");
         }
@@ -86,16 +86,17 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
         Command verified = await deployment.Backup.RunAsync("verify");
         BrokenJobException.Check("verification", "backup", () => Assert.True(verified.ExitCode == 0, $"{verified}"));
         Report($"{done} faults passed in {clock.Elapsed.TotalSeconds:f0} s: {_totals}");
-        Assert.True(_totals is { Calls: > 0, Events: > 0, Locks: > 0 }, "a part of the load never ran");
+        Assert.True(_totals is { Calls: > 0, Events: > 0, Locks: > 0, Grants: > 0 }, "a part of the load never ran");
     }
 
-    private async Task TryAsync(Deployment deployment, Jobs jobs, FaultKind kind, Random random)
+    private async Task TryAsync(Deployment deployment, Jobs jobs, FaultKind kind, int seed)
     {
+        Random random = RandomFrom(seed);
         Endpoint leader = deployment.Members[random.Next(3)];
         Service victim = kind.Victims == 0 ? leader.Service : deployment.Services[random.Next(kind.Victims)];
         Report(_stage += $" on {victim.Name} (leader {leader.Name})");
         await deployment.MakeLeaderAsync(leader);
-        await using RecordedLoad load = await RecordedLoad.StartAsync(deployment);
+        await using RecordedLoad load = await RecordedLoad.StartAsync(deployment, seed);
         var trial = new Trial(deployment, jobs, load, random, leader, victim, ReportDetail);
         await kind.RunAsync(trial);
         ReportDetail("checking");

@@ -27,6 +27,8 @@ internal sealed class Deployment(NamespaceNetwork network, string folder, Action
     /// <summary>Holds the certificates, the logs and the backup.</summary>
     public string Folder => folder;
 
+    public NamespaceNetwork Network => network;
+
     public TestCluster Cluster { get; } = new();
 
     /// <summary>The members, the proxy and the backup.</summary>

@@ -13,6 +13,7 @@ internal sealed record FaultKind(string Name, int Victims, Func<Trial, Task> Run
     [
         new("kill", Everyone, ProcessFaults.KillAsync),
         new("kill-leader", Leader, ProcessFaults.KillLeaderAsync),
+        new("restart", Members, ProcessFaults.RestartUnderWaitersAsync),
         new("snapshot", Members, ProcessFaults.FallBehindAsync),
         new("pause", Everyone, ProcessFaults.PauseAsync),
         new("maintenance", Members, ProcessFaults.CompactAndDefragmentAsync),
@@ -23,6 +24,8 @@ internal sealed record FaultKind(string Name, int Victims, Func<Trial, Task> Run
         new("system-call", Everyone, SystemFaults.FailCallAsync),
         new("hung-disks", Members, SystemFaults.HangDisksAsync),
         new("bad-link", Everyone, LinkFaults.DegradeAsync),
+        new("lagging-follower", Leader, LinkFaults.DelayFollowerAsync),
+        new("cut-off", Members, LinkFaults.CutOffAsync),
         new("large-packets", Leader, LinkFaults.DropLargePacketsAsync),
         new("followers-apart", Leader, LinkFaults.SeparateFollowersAsync),
     ];

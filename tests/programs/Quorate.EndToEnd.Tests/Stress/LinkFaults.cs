@@ -1,4 +1,5 @@
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Simulation.Histories.Coordination;
 
 namespace Quorate.EndToEnd.Tests.Stress;
 
@@ -14,6 +15,37 @@ internal static class LinkFaults
             () => trial.Jobs.ExerciseAsync(trial.Victim));
         await RunAsync(trial.Victim, "tc qdisc del dev eth0 root");
     }
+
+    /// <summary>
+    /// Large writes back up on a follower's narrow link. It learns that its waiters' locks are free only after their lease has
+    /// ended, and learns of that end later still.
+    /// </summary>
+    public static async Task DelayFollowerAsync(Trial trial)
+    {
+        (Deployment deployment, LockLoad locks, Service follower) = (trial.Deployment, trial.Load.Locks, trial.Followers[0]);
+        IRoute lagging = locks.RoutesTo(follower.Name)[0];
+        QueuedCalls calls = await QueuedCalls.HoldAsync(locks, locks.RoutesTo(trial.Leader.Name)[0]);
+        await deployment.Network.ThrottleAsync(follower.Host, "4mbit");
+        await BackUpAsync();
+        await calls.QueueAsync(lagging);
+        await calls.ReleaseAsync();
+        await BackUpAsync();
+        await calls.EndWaiterAsync();
+        await calls.NoteLagAsync(lagging);
+        await calls.EndedAsync();
+        await deployment.Network.ThrottleAsync(follower.Host, rate: null);
+
+        Task BackUpAsync() => Task.WhenAll(Enumerable.Range(0, 4).Select(_ => deployment.RequireAsync("large write",
+            trial.Leader.Name, deadline => trial.Leader.PutAsync("large", deadline, bytes: 150_000))));
+    }
+
+    /// <summary>A member keeps its clients, but misses so much that it needs a snapshot whose history is compacted.</summary>
+    public static Task CutOffAsync(Trial trial) => DropAsync(trial.Victim, "tcp sport != 2379 tcp dport != 2379", async () =>
+    {
+        await Ballast.WriteAsync(trial.Deployment.Cluster.Members.First(member => member.Name != trial.Victim.Name), 1);
+        await trial.Deployment.DeleteAsync(trial.Bystander, "ballast/");
+        await trial.Load.CompactAsync(trial.Bystander);
+    });
 
     /// <summary>As with a wrong MTU, heartbeats pass and larger entries do not.</summary>
     public static Task DropLargePacketsAsync(Trial trial) =>

@@ -19,6 +19,15 @@ internal static class ProcessFaults
         Array.ForEach(killed, member => member.Start());
     }
 
+    public static async Task RestartUnderWaitersAsync(Trial trial)
+    {
+        LockLoad locks = trial.Load.Locks;
+        QueuedCalls calls = await QueuedCalls.HoldAsync(locks, locks.RoutesTo(trial.Bystander.Name)[0]);
+        await calls.QueueAsync(locks.RoutesTo(trial.Victim.Name));
+        await calls.AbandonAsync(trial.Victim.StopAsync);
+        trial.Victim.Start();
+    }
+
     public static async Task FallBehindAsync(Trial trial)
     {
         Deployment deployment = trial.Deployment;

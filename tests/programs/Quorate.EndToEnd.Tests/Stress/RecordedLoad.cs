@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.EndToEnd.Tests.Stress.Routes;
 using Quorate.Protocol;
 using Quorate.Simulation.Histories;
 
@@ -20,8 +21,9 @@ internal sealed class RecordedLoad : IAsyncDisposable
     private readonly List<(string Place, RecordedWatch Watch)> _watches = [];
     private readonly CancellationTokenSource _ended = new();
     private readonly Task _sessions;
+    private long _compacted;
 
-    private RecordedLoad(Deployment deployment, long first, Stopwatch age)
+    private RecordedLoad(Deployment deployment, long first, Stopwatch age, int seed)
     {
         (_deployment, First, _age, _prefix) = (deployment, first, age, $"load/{first}/");
         List<ClusterMember> members = deployment.Cluster.Members;
@@ -30,6 +32,16 @@ internal sealed class RecordedLoad : IAsyncDisposable
         Clients = new RecordedClients(() => members, clients: 3, _prefix, pause: 20);
         _sessions = Task.WhenAll(Enumerable.Range(0, 2)
             .Select(_ => CountUnderLockAsync(deployment.SocketUrls, _prefix, _ended.Token)));
+        Endpoint proxy = deployment.Endpoints[^1];
+        Locks = new LockLoad(_prefix + "locks/",
+        [
+            .. members.Select(member => new GrpcRoute(member.Name, member.Host, member.Host.ClientUrl, password: null)),
+
+            // A member without JSON streams stops sooner, which leaves its calls less time.
+            .. deployment.Members[..2]
+                .Select(each => new JsonRoute(each.Name, each.Service.Host, each.PlainUrl, Endpoint.Password)),
+            new GrpcRoute(proxy.Name, proxy.Service.Host, proxy.PlainUrl, Endpoint.Password),
+        ], seed);
     }
 
     /// <summary>The revision at which the load began.</summary>
@@ -37,14 +49,18 @@ internal sealed class RecordedLoad : IAsyncDisposable
 
     public RecordedClients Clients { get; }
 
-    /// <summary>Whether automatic compaction may have removed revisions of this load, because it has lasted so long.</summary>
-    private bool MayBeCompacted => _age.Elapsed > Deployment.Retention * 0.8;
+    public LockLoad Locks { get; }
+
+    /// <summary>The highest revision that may be compacted. In a long load, automatic compaction may hit any.</summary>
+    private long Compacted => _age.Elapsed > Deployment.Retention * 0.8 ? long.MaxValue : _compacted;
+
+    private bool MayBeCompacted => Compacted > 0;
 
     /// <summary>Returns once all watches are established.</summary>
-    public static async Task<RecordedLoad> StartAsync(Deployment deployment)
+    public static async Task<RecordedLoad> StartAsync(Deployment deployment, int seed)
     {
         var age = Stopwatch.StartNew();
-        var load = new RecordedLoad(deployment, await deployment.MarkAsync(), age);
+        var load = new RecordedLoad(deployment, await deployment.MarkAsync(), age, seed);
         try
         {
             await load.AwaitWatchesAsync(load.First);
@@ -57,10 +73,18 @@ internal sealed class RecordedLoad : IAsyncDisposable
         }
     }
 
+    /// <summary>Compacts the history so far, once the watch at this member has recorded it.</summary>
+    public Task CompactAsync(Endpoint member) => _deployment.RequireAsync("compaction", member.Name, async deadline =>
+    {
+        _compacted = await member.PutAsync("mark", deadline);
+        await Eventually.HoldsAsync(() => _watches.Find(each => each.Place == member.Name).Watch.HasReached(_compacted));
+        await member.Calls.Kv.CompactAsync(new CompactionRequest { Revision = _compacted }, deadline: deadline);
+    });
+
     /// <summary>Ends the load and checks it against the history of a member.</summary>
     public async Task CheckAsync(Endpoint witness, Totals totals)
     {
-        await StopClientsAsync();
+        await Task.WhenAll(StopClientsAsync(), Locks.FinishAsync());
         long last = await _deployment.MarkAsync();
         _watches.Add(($"{witness.Name}, started afterwards", witness.Watch(First)));
         List<StoredChange>? history = null;
@@ -94,13 +118,17 @@ internal sealed class RecordedLoad : IAsyncDisposable
         string?[] counted = [.. Under(_prefix + "count", history).Select(change => change.Value)];
         BrokenJobException.Check("locks", witness.Name,
             () => Assert.Equal(Enumerable.Range(1, counted.Length).Select(number => $"{number}"), counted));
-        BrokenJobException.Check("linearizability", witness.Name, () => totals.Calls += Clients.AssertExplainedBy(history));
+        BrokenJobException.Check("linearizability", witness.Name,
+            () => totals.Calls += Clients.AssertExplainedBy(history.FindAll(change => !Locks.History.Covers(change))));
+        BrokenJobException.Check("locks, elections and leases", "all routes", () => Locks.AssertExplainedBy(history, Compacted));
         totals.Locks += counted.Length;
+        totals.Grants += Locks.History.Grants.Count;
     }
 
     public async ValueTask DisposeAsync()
     {
         await Task.WhenAll([StopClientsAsync(), .. _watches.Select(each => each.Watch.DisposeAsync().AsTask())]);
+        await Locks.DisposeAsync();
         _ended.Dispose();
     }
 

@@ -38,7 +38,10 @@ internal sealed class Service(string name, Host host, string folder, Func<int, R
     }
 
     /// <summary>Kills the program. It stays down until <see cref="Start"/>.</summary>
-    public Task KillAsync() => InTurnAsync(EndAsync);
+    public Task KillAsync() => InTurnAsync(() => EndAsync());
+
+    /// <summary>The same with SIGTERM.</summary>
+    public Task StopAsync() => InTurnAsync(() => EndAsync(isOrderly: true));
 
     public async Task RestartAsync(int heap = UsualHeap)
     {
@@ -77,11 +80,11 @@ internal sealed class Service(string name, Host host, string folder, Func<int, R
         }
     }
 
-    private async Task EndAsync()
+    private async Task EndAsync(bool isOrderly = false)
     {
         _isWanted = false;
         bool hasExited = Program.HasExited;
-        await Program.KillAsync();
+        await (isOrderly && !hasExited ? Program.StopAsync() : Program.KillAsync());
         string output = Program.Output;
         await File.AppendAllTextAsync($"{folder}/{name}.out", $"{output}--- exit code {Program.ExitCode}\n");
         if (hasExited || output.Contains("the member cannot continue", StringComparison.Ordinal))
