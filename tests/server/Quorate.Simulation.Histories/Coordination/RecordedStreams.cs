@@ -62,7 +62,9 @@ public sealed class RecordedStreams(CoordinationHistory history, string election
         {
             var response = (WatchResponse)message;
             isCancelled |= response.Canceled;
-            if (isCancelled || (response.Created && responses is not null))
+
+            // A route may add watches of its own. The first has the ID 0, and a notice for all has -1.
+            if (isCancelled || response.WatchId > 0)
             {
                 return;
             }
