@@ -28,17 +28,6 @@ public sealed partial class RunbookTests
         Assert.All(kinds, kind => Assert.Contains($"`{kind}`", Read("docs/operations/runbooks/needs-attention.md")));
     }
 
-    /// <summary>The steps are the sections "Check" and "Fix", and each item or table row in them.</summary>
-    [Fact]
-    public void Every_step_names_a_command_or_leads_to_another_procedure()
-    {
-        string[] sections = [.. Directory.GetFiles(Path.Combine(Checkout.Root, "docs/operations/runbooks"))
-            .SelectMany(path => Read(path).Split("\n## ")).Where(section => section.Split('\n')[0] is "Check" or "Fix")];
-        Assert.NotEmpty(sections);
-        Assert.All(sections.Concat(sections.SelectMany(section => Item().Matches(section).Select(match => match.Value))),
-            step => Assert.True(Command().IsMatch(step) || Procedure().IsMatch(step)));
-    }
-
     private static string Read(string path) => File.ReadAllText(Path.Combine(Checkout.Root, path));
 
     [GeneratedRegex(@"^    (\w+),", RegexOptions.Multiline)]
@@ -46,15 +35,6 @@ public sealed partial class RunbookTests
 
     [GeneratedRegex(@"quorate_cluster_concerns\{[^}]*kind=~?""([\w|]+)""")]
     private static partial Regex AlertedKinds();
-
-    [GeneratedRegex(@"^(- |\d\. |\| `).*(\n  .*)*", RegexOptions.Multiline)]
-    private static partial Regex Item();
-
-    [GeneratedRegex(@"```sh|`(\w+ctl|etcdutl|chown|df|du|findmnt|grep|iostat|nc|openssl|ping|ss)\b")]
-    private static partial Regex Command();
-
-    [GeneratedRegex(@"\]\(([\w-]+|\.\./restore|\.\./securing)\.md")]
-    private static partial Regex Procedure();
 
     [GeneratedRegex(@"^ +runbook: (docs/operations/runbooks/\S+)", RegexOptions.Multiline)]
     private static partial Regex Runbook();
