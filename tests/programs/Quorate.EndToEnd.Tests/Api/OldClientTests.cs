@@ -10,12 +10,10 @@ public sealed class OldClientTests
     /// does not allow.
     /// </summary>
     [Theory]
-    [Interop]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task The_server_accepts_old_etcdctl_versions_that_send_a_URL_scheme_in_the_authority_header(string version)
+    [GoReleases]
+    public async Task The_server_accepts_old_etcdctl_versions_that_send_a_URL_scheme_in_the_authority_header(string release)
     {
-        string etcdctl = Programs.Go(version, "etcdctl");
+        string etcdctl = GoEtcd.Of(release).Etcdctl;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = cluster.Members[0].Host.ClientUrl;
         Assert.Contains($"{url}, ", await Command.OutputAsync(etcdctl, ["--endpoints", url, "endpoint", "status"]));

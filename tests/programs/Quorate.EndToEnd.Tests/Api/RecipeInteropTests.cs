@@ -28,11 +28,11 @@ public sealed class RecipeInteropTests
         Assert.Equal(7, await holder.ExitAsync());
     }
 
-    [Fact]
-    [Interop]
-    public async Task The_gRPC_Lock_service_and_etcdctl_lock_cannot_hold_the_same_lock_at_the_same_time()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task The_gRPC_Lock_service_and_etcdctl_lock_cannot_hold_the_same_lock_at_the_same_time(string release)
     {
-        string go = Programs.Go("3.5", "etcdctl");
+        string go = GoEtcd.Of(release).Etcdctl;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = cluster.Members[0].Host.ClientUrl;
         using GrpcChannel channel = GrpcChannel.ForAddress(url);
@@ -55,11 +55,11 @@ public sealed class RecipeInteropTests
         Assert.StartsWith("deploy/", (await waiting).Key.ToStringUtf8(), StringComparison.Ordinal);
     }
 
-    [Fact]
-    [Interop]
-    public async Task The_election_service_and_the_etcdctl_elect_command_agree_on_the_leader()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task The_election_service_and_the_etcdctl_elect_command_agree_on_the_leader(string release)
     {
-        string go = Programs.Go("3.5", "etcdctl");
+        string go = GoEtcd.Of(release).Etcdctl;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         string url = cluster.Members[0].Host.ClientUrl;
         using GrpcChannel channel = GrpcChannel.ForAddress(url);

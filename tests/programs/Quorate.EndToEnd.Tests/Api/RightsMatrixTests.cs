@@ -53,11 +53,11 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task Quorate_and_Go_etcd_allow_and_reject_the_same_requests_for_each_user(bool hasWebTokens)
     {
-        PatchRules rules = await PatchRules.OfAsync("next");
+        GoEtcd rules = GoEtcd.Newest;
         using var secret = new SecretFile();
         string[] flags = Flags(hasWebTokens, secret);
         await using TestCluster ours = await TestCluster.StartAsync([Programs.Etcd], flags);
-        await using TestCluster theirs = await TestCluster.StartAsync([Programs.Go("next", "etcd")], flags);
+        await using TestCluster theirs = await TestCluster.StartAsync([GoEtcd.Newest.Etcd], flags);
         using RightsSide our = new(ours.Members[0]), their = new(theirs.Members[0]);
         await Task.WhenAll(our.EnableAsync(), their.EnableAsync());
         var differences = new StringBuilder();
@@ -91,7 +91,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     /// Whether Quorate and Go etcd are expected to answer differently. Either docs/reference/compatibility.md lists the
     /// difference, or the Go etcd release under test behaves differently from etcd 3.7 (spec 03 §1, §6.7).
     /// </summary>
-    private static bool IsKnown(string caller, string method, Right right, PatchRules rules, bool hasWebTokens) =>
+    private static bool IsKnown(string caller, string method, Right right, GoEtcd rules, bool hasWebTokens) =>
         method.Split('/')[1] switch
         {
             "RangeStream" or "AuthStatus" => rules.Version.Minor < 7,

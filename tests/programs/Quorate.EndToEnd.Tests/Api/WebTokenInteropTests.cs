@@ -9,12 +9,11 @@ namespace Quorate.EndToEnd.Tests.Api;
 public sealed class WebTokenInteropTests
 {
     [Theory]
-    [Interop]
-    [InlineData("ES256")]
-    [InlineData("PS384")]
-    public async Task Quorate_and_Go_etcd_accept_JWTs_issued_by_each_other(string method)
+    [GoReleases("ES256", From = "3.5")]
+    [GoReleases("PS384", From = "3.5")]
+    public async Task Quorate_and_Go_etcd_accept_JWTs_issued_by_each_other(string release, string method)
     {
-        string go = Programs.Go("3.5", "etcd"), directory = Directory.CreateTempSubdirectory("quorate-jwt-").FullName;
+        string go = GoEtcd.Of(release).Etcd, directory = Directory.CreateTempSubdirectory("quorate-jwt-").FullName;
         string priv = Path.Combine(directory, "priv.pem"), pub = Path.Combine(directory, "pub.pem");
         using AsymmetricAlgorithm key = method[0] == 'E' ? ECDsa.Create(ECCurve.NamedCurves.nistP256) : RSA.Create(2048);
         await File.WriteAllTextAsync(priv, key.ExportPkcs8PrivateKeyPem());

@@ -52,10 +52,10 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
-    public Task Etcdctl_accepts_only_valid_server_certificates(string version)
+    [GoReleases(From = "3.5")]
+    public Task Etcdctl_accepts_only_valid_server_certificates(string release)
     {
-        string program = version.Length == 0 ? Programs.Etcdctl : Programs.Go(version, "etcdctl");
+        string program = release.Length == 0 ? Programs.Etcdctl : GoEtcd.Of(release).Etcdctl;
         return CompareAsync(async probes =>
         {
             foreach (TlsProbe probe in probes)
@@ -123,13 +123,13 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
+    [GoReleases(From = "3.5")]
     public Task A_member_accepts_only_valid_certificates_from_the_peers_that_it_dials(
-        string version) => CompareAsync(async probes =>
+        string release) => CompareAsync(async probes =>
     {
         // The peer dial timeout derives from the election timeout. Raise the election timeout so that a slow TLS handshake is not
         // mistaken for a rejected certificate.
-        await using RunningProgram member = StartMember(version,
+        await using RunningProgram member = StartMember(release,
             string.Join(',', probes.Select((probe, number) => $"m{number}={probe.Url}")
                 .Prepend($"one=https://{_host.Address}:2380")),
             "--heartbeat-interval=5000", "--election-timeout=50000");
@@ -138,10 +138,10 @@ public sealed class CertificateTableTests : IDisposable
 
     [Theory]
     [InlineData("")]
-    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_accepts_only_valid_client_certificates_on_its_client_and_peer_ports(string version)
+    [GoReleases(From = "3.5")]
+    public async Task A_member_accepts_only_valid_client_certificates_on_its_client_and_peer_ports(string release)
     {
-        await using RunningProgram member = StartMember(version, $"one=https://{_host.Address}:2380");
+        await using RunningProgram member = StartMember(release, $"one=https://{_host.Address}:2380");
         await Eventually.HoldsAsync(() => Task.FromResult(member.Output.Contains("ready to serve client requests",
             StringComparison.Ordinal)),
             () => member.Output);
@@ -207,14 +207,14 @@ public sealed class CertificateTableTests : IDisposable
         CertificateKind[] kinds = [.. chains.Select(chain => new CertificateKind("random", false, false, chain.Sent))];
         await File.AppendAllLinesAsync(AuthorityFile, ["", .. chains.SelectMany(chain => chain.Trusted).Select(ca => ca.Pem)]);
 
-        string go = await AskAsync("next"), ours = await AskAsync("");
+        string go = await AskAsync($"{GoEtcd.Newest.Version}"), ours = await AskAsync("");
 
         Assert.Equal("", string.Join(' ', Enumerable.Range(first, count).Where((_, index) => go[index] != ours[index])));
         Assert.InRange(go.Count(verdict => verdict == '+'), count / 4, count * 3 / 4);
 
-        async Task<string> AskAsync(string version)
+        async Task<string> AskAsync(string release)
         {
-            await using RunningProgram member = StartMember(version, $"one=https://{_host.Address}:2380");
+            await using RunningProgram member = StartMember(release, $"one=https://{_host.Address}:2380");
             await member.PrintedAsync("ready to serve client requests");
             var verdicts = new StringBuilder();
             foreach (CertificateKind kind in kinds)
@@ -222,7 +222,7 @@ public sealed class CertificateTableTests : IDisposable
                 string? refusal = await GetRefusalAsync(2379, kind);
 
                 // Go ends a verified handshake if it has found more paths than fit into its session ticket, as for seed 751.
-                bool isOverflow = version == "next" && refusal is NoAlert or "remote error: tls: internal error";
+                bool isOverflow = release.Length > 0 && refusal is NoAlert or "remote error: tls: internal error";
                 verdicts.Append(refusal is null || isOverflow ? '+' : '-');
             }
 
@@ -240,7 +240,7 @@ public sealed class CertificateTableTests : IDisposable
     {
         string cluster = $"one=https://{_host.Address}:2380", second = $"https://{_host.Address}:3380",
             client = $"https://{_host.Address}:3379";
-        await using RunningProgram strict = StartMember("next", cluster);
+        await using RunningProgram strict = StartMember($"{GoEtcd.Newest.Version}", cluster);
         CertificateKind foreign = Kind("of a stranger");
         await using RunningProgram member = RunningProgram.Start(Programs.Etcd,
         [
@@ -292,11 +292,11 @@ public sealed class CertificateTableTests : IDisposable
         }
     }
 
-    private RunningProgram StartMember(string version, string cluster, params string[] flags)
+    private RunningProgram StartMember(string release, string cluster, params string[] flags)
     {
         CertificateKind own = _kinds.All[0];
         string client = $"https://{_host.Address}:2379", peer = $"https://{_host.Address}:2380";
-        return RunningProgram.Start(version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"),
+        return RunningProgram.Start(release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd,
         [
             "--name=one", $"--data-dir={Path.Combine(_directory, Path.GetRandomFileName())}", $"--listen-client-urls={client}",
             $"--advertise-client-urls={client}", $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}",

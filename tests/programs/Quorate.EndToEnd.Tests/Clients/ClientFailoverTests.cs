@@ -15,11 +15,10 @@ public sealed class ClientFailoverTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
-    [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
-    public async Task The_watches_caches_leases_and_locks_of_a_client_survive_member_crashes(string version)
+    [GoReleases]
+    public async Task The_watches_caches_leases_and_locks_of_a_client_survive_member_crashes(string release)
     {
-        string program = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
+        string program = release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd;
         await using TestCluster cluster = await TestCluster.StartAsync([program, program, program],
             "--heartbeat-interval=50", "--election-timeout=500");
         await using var client = new EtcdClient(new EtcdClientOptions

@@ -47,7 +47,7 @@ public sealed class ClientProgramTests
 
     private static async Task CompareAsync(string program, string script)
     {
-        string theirs = await RunAsync(Programs.Go("3.5", "etcd"), program, script);
+        string theirs = await RunAsync(GoEtcd.Newest.Etcd, program, script);
         Assert.NotEqual("", theirs);
         Assert.Equal(theirs, await RunAsync(Programs.Etcd, program, script));
     }

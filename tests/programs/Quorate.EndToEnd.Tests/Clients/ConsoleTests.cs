@@ -147,7 +147,7 @@ public sealed class ConsoleTests
     public async Task The_web_console_works_against_Go_etcd_through_etcdctl_and_as_static_pages()
     {
         await ConsoleBrowser.RequireAsync();
-        string program = Programs.Go("3.5", "etcd");
+        string program = GoEtcd.Newest.Etcd;
         await using TestCluster cluster = await TestCluster.StartAsync([program], "--strict-reconfig-check=false");
         await RunAsync(cluster, "goEtcd", $"staticGateway {Host.Loopback().Address} {program}");
     }

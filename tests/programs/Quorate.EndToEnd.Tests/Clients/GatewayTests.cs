@@ -52,7 +52,7 @@ public sealed class GatewayTests
     {
         string[] arguments = line.Split(' ');
         Command ours = await Command.RunAsync(Programs.Etcd, arguments, "");
-        Command theirs = await Command.RunAsync(Programs.Go("3.5", "etcd"), arguments, "");
+        Command theirs = await Command.RunAsync(GoEtcd.Newest.Etcd, arguments, "");
         Assert.Equal((theirs.ExitCode, theirs.Output), (ours.ExitCode, ours.Output));
         Assert.Equal(Messages(theirs.Error), Messages(ours.Error));
     }

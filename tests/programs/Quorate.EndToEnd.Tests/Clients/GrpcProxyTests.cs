@@ -34,12 +34,13 @@ public sealed partial class GrpcProxyTests
     /// <summary>
     /// Runs the same etcdctl commands through Go's proxy and through Quorate's, each in front of a new Go etcd cluster.
     /// </summary>
-    [Fact]
-    [Interop]
-    public async Task Etcdctl_prints_the_same_through_the_Quorate_proxy_as_through_the_Go_proxy()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task Etcdctl_prints_the_same_through_the_Quorate_proxy_as_through_the_Go_proxy(string release)
     {
-        string go = Programs.Go("3.5", "etcd"), ctl = Programs.Go("3.5", "etcdctl");
-        string[] theirs = await RunSessionAsync(go, go, ctl), ours = await RunSessionAsync(go, Programs.Etcd, ctl);
+        var go = GoEtcd.Of(release);
+        string[] theirs = await RunSessionAsync(go.Etcd, go.Etcd, go.Etcdctl);
+        string[] ours = await RunSessionAsync(go.Etcd, Programs.Etcd, go.Etcdctl);
         Assert.Equal(theirs, ours);
     }
 

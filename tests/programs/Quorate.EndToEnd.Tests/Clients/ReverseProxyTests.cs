@@ -113,7 +113,7 @@ public sealed class ReverseProxyTests : IDisposable
         string address = Host.Loopback().Address;
         await using RunningProgram proxy = start(address,
             [.. cluster.Members.Select(member => $"{member.Host.Address}:2379")]);
-        var ctl = new Ctl(Programs.Go("3.5", "etcdctl"), $"http://{address}:2379");
+        var ctl = new Ctl(GoEtcd.Newest.Etcdctl, $"http://{address}:2379");
         await ctl.UntilAsync(output => output == "OK\n", "put", "a", "1");
 
         string large = new('x', LargeValue);

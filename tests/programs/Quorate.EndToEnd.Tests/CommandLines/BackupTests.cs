@@ -12,12 +12,11 @@ public sealed class BackupTests : IDisposable
     [Theory]
     [Long]
     [InlineData("")]
-    [InlineData("3.4", Traits = [Needs.Key, Needs.Interop])]
-    [InlineData("3.5", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_continuous_backup_keeps_recording_across_cluster_restarts_compactions_and_restores(string version)
+    [GoReleases]
+    public async Task A_continuous_backup_keeps_recording_across_cluster_restarts_compactions_and_restores(string release)
     {
         await using TestCluster cluster =
-            await TestCluster.StartAsync([version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd")]);
+            await TestCluster.StartAsync([release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd]);
         ClusterMember member = cluster.Members[0];
         Ctl ctl = Ctl.To(member) with { Options = ["--command-timeout=60s"] };
         await ctl.RunAsync("put", "a", "1");

@@ -45,7 +45,7 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     [InlineData("put closed 1 <&- >&- 2>&-", 0, "")]
     public async Task Etcdctl_treats_a_closed_standard_stream_like_dev_null(string line, int code, string error)
     {
-        foreach (string program in (string[])[Programs.Etcdctl, Programs.Go("3.5", "etcdctl")])
+        foreach (string program in (string[])[Programs.Etcdctl, GoEtcd.Newest.Etcdctl])
         {
             Command command = await member.TypeAsync($"timeout 30 \"{program}\" {line}");
             Assert.Equal(code, command.ExitCode);

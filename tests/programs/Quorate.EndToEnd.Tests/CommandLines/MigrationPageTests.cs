@@ -18,23 +18,22 @@ public sealed partial class MigrationPageTests : IDisposable
     public void Dispose() => _certified.Dispose();
 
     [Theory]
-    [Interop]
-    [InlineData("3.5", false)]
-    [InlineData("3.4", true)]
-    public async Task The_commands_of_the_migration_guide_migrate_a_cluster(string version, bool isWayBack)
+    [GoReleases(false, FullSizeOnly = "3.4")]
+    [GoReleases(true, FullSizeOnly = "3.5")]
+    public async Task The_commands_of_the_migration_guide_migrate_a_cluster(string release, bool isWayBack)
     {
+        var go = GoEtcd.Of(release);
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
-        string go = Programs.Go(version, "etcd");
-        (string old, string now) = isWayBack ? (Programs.Etcd, go) : (go, Programs.Etcd);
+        (string old, string now) = isWayBack ? (Programs.Etcd, go.Etcd) : (go.Etcd, Programs.Etcd);
         await using NamespaceNetwork network = _network = await NamespaceNetwork.CreateAsync();
         foreach (string address in (string[])["192.168.10.109", "192.168.10.110", "192.168.10.114"])
         {
-            _members.Add(_certified.Make($"etcd0{_members.Count + 1}", await network.AddHostAsync(address), version, old));
+            _members.Add(_certified.Make($"etcd0{_members.Count + 1}", await network.AddHostAsync(address), go.Minor, old));
         }
 
         Host free = await network.AddHostAsync("192.168.10.117");
         _certified.Sign("server", free);
-        string[] blocks = await ReadAsync(version, now, isWayBack ? Programs.Etcdctl : Programs.Go(version, "etcdctl"));
+        string[] blocks = await ReadAsync(go.Minor, now, isWayBack ? Programs.Etcdctl : go.Etcdctl);
         RunningProgram? fourth = null;
         try
         {
@@ -58,7 +57,7 @@ public sealed partial class MigrationPageTests : IDisposable
 
             foreach (ClusterMember member in _members.Skip(1))
             {
-                await ChangeAsync(member, now, MixedClusters.FlagsFor(version, now));
+                await ChangeAsync(member, now, MixedClusters.FlagsFor(go.Minor, now));
             }
 
             if (!isWayBack)
@@ -70,7 +69,7 @@ public sealed partial class MigrationPageTests : IDisposable
 
                 await fourth.StopAsync();
                 await fourth.DisposeAsync();
-                fourth = await StartAsync(blocks[3].Replace($"--compat-version {version} ", "", StringComparison.Ordinal), free);
+                fourth = await StartAsync(blocks[3].Replace($"--compat-version {go.Minor} ", "", StringComparison.Ordinal), free);
                 await TypeAsync(blocks[7], output => output.Contains("\"etcdcluster\":\"3.7.0\"", StringComparison.Ordinal));
             }
         }

@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 
@@ -12,7 +13,7 @@ public sealed partial record Printed(string Output, string Error, int ExitCode)
     /// <param name="names">Texts to replace, each with its placeholder.</param>
     public Printed Comparable(IReadOnlyList<string> words, IReadOnlyList<(string Text, string Name)> names)
     {
-        string output = Plain(Output, names), error = Plain(Error, names);
+        string output = Plain(GoEtcd.WithAsciiTables(Output), names), error = Plain(Error, names);
         if (output.Contains("Usage:\n", StringComparison.Ordinal) || output.StartsWith("NAME:", StringComparison.Ordinal))
         {
             output = "HELP\n";

@@ -41,20 +41,21 @@ public sealed partial class SameOfflineOutput
         "snap stat s.db --foo", "version extra -w foo",
     ];
 
-    [Fact]
-    [Interop]
-    public async Task Etcdutl_produces_the_same_output_and_files_as_the_etcdutl_of_Go_etcd()
+    [Theory]
+    [GoReleases(From = "3.5", To = "3.5")]
+    public async Task Etcdutl_produces_the_same_output_and_files_as_the_etcdutl_of_Go_etcd(string release)
     {
-        string go = Programs.Go("3.5", "etcdutl");
+        var go = GoEtcd.Of(release);
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         try
         {
             string files = Path.Combine(folder.FullName, "files");
-            await MakeFilesAsync(files);
+            await MakeFilesAsync(go.Etcd, files);
             var differences = new List<string>();
             foreach (string line in s_lines)
             {
-                string expected = await TypeAsync(folder, go, line), found = await TypeAsync(folder, Programs.Etcdutl, line);
+                string expected = await TypeAsync(folder, go.SnapshotTool, line);
+                string found = await TypeAsync(folder, Programs.Etcdutl, line);
                 if (expected != found)
                 {
                     differences.Add($"{line}\n  Go's: {expected}\n  ours: {found}");
@@ -70,11 +71,11 @@ public sealed partial class SameOfflineOutput
     }
 
     /// <summary>Saves a snapshot of Go etcd, and creates damaged variants of it.</summary>
-    private static async Task MakeFilesAsync(string folder)
+    private static async Task MakeFilesAsync(string etcd, string folder)
     {
         Directory.CreateDirectory(folder);
         string path = Path.Combine(folder, "s.db");
-        await using (TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]))
+        await using (TestCluster cluster = await TestCluster.StartAsync([etcd]))
         {
             Ctl ctl = Ctl.To(cluster.Members[0]);
             await ctl.RunAsync("put", "a", "1");
@@ -108,6 +109,10 @@ public sealed partial class SameOfflineOutput
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
         error = line.Contains("--initial-cluster", StringComparison.Ordinal) ? error : Ids().Replace(error, "ID");
+
+        // The builds of 3.5.16 and 3.5.30 differ in one log field, and in the error for the status of a directory.
+        error = error.Replace(", \"added-peer-is-learner\": false", "", StringComparison.Ordinal)
+            .Replace("open .: is a directory", "invalid database", StringComparison.Ordinal);
 
         // When a restore rejects a snapshot, Go's etcdutl leaves a partial data directory behind. Quorate's leaves nothing.
         return $"{command.ExitCode}\n{output}"

@@ -16,20 +16,20 @@ public sealed partial class SameOutput
     private static readonly string[] s_files = ["cluster", "keys", "txn", "lease", "watch-lock-check", "flags", "auth"];
 
     /// <summary>Quorate's etcdctl runs against both a Go etcd server and a Quorate server.</summary>
-    [Fact]
-    [Interop]
-    public async Task Quorates_etcdctl_prints_the_same_output_as_the_Go_etcdctl()
+    [Theory]
+    [GoReleases(From = "3.5", To = "3.5")]
+    public async Task Quorates_etcdctl_prints_the_same_output_as_the_Go_etcdctl(string release)
     {
-        string goServer = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl");
+        var go = GoEtcd.Of(release);
         TypedLine[] lines = [.. s_files.SelectMany(name =>
             TypedLine.ReadAll(Path.Combine(AppContext.BaseDirectory, "CommandLines", "Typed", name + ".txt")))];
 
         // Every server gets the same address, because the compared output contains member and cluster IDs, which depend on it.
         Host host = Host.Loopback();
-        List<Printed> expected = await TypeAsync(host, goServer, goCtl, lines);
+        List<Printed> expected = await TypeAsync(host, go.Etcd, go.Etcdctl, lines);
         var differences = new List<string>();
         Printed[] own = [.. lines.Zip(expected, (line, printed) => line.Own ?? printed)];
-        Compare("our etcdctl at Go's server", lines, own, await TypeAsync(host, goServer, null, lines), differences);
+        Compare("our etcdctl at Go's server", lines, own, await TypeAsync(host, go.Etcd, null, lines), differences);
         Compare("our etcdctl at our server", lines, own, await TypeAsync(host, Programs.Etcd, null, lines), differences);
         Assert.True(differences.Count == 0, $"{differences.Count} differences:\n{string.Join("\n", differences)}");
     }
@@ -50,9 +50,9 @@ public sealed partial class SameOutput
         }
 
         member.Start(member.PeerEntry);
-        var ctl = new Ctl(Programs.Go("3.5", "etcdctl"), host.ClientUrl);
-        string members = await ctl.UntilAsync(output => output.Contains("clientURLS", StringComparison.Ordinal), "member", "list",
-            "--hex", "-w", "json");
+        var ctl = new Ctl(Programs.Etcdctl, host.ClientUrl);
+        string members = await ctl.UntilAsync(output => output.Contains(host.ClientUrl, StringComparison.Ordinal),
+            "member", "list", "--hex", "-w", "json");
         DirectoryInfo folder = Directory.CreateTempSubdirectory("quorate-e2e-");
         var names = new List<(string Text, string Name)> { (host.Address, "ADDRESS"), (folder.FullName, "DIR") };
         Keep(names, "CLUSTER", HexId().Matches(members)[0].Groups[1].Value);

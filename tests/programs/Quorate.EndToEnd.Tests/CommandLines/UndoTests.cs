@@ -13,15 +13,14 @@ public sealed class UndoTests : IDisposable
 
     [Theory]
     [InlineData("", "the members have no revision timestamps before")]
-    [InlineData("3.4", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
-    [InlineData("3.5", "no member reports revision timestamps", Traits = [Needs.Key, Needs.Interop])]
+    [GoReleases("no member reports revision timestamps")]
     public async Task A_user_with_access_to_only_one_key_prefix_can_revert_a_deletion_there_with_undo_or_import(
-        string version, string aboutTimes)
+        string release, string aboutTimes)
     {
         using var authority = new TestAuthority(_folder);
         await using var cluster = new TestCluster();
         var member = new ClusterMember("m1", Host.Loopback() with { Scheme = "https" },
-            version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"));
+            release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd);
         authority.Sign("m1", IPAddress.Parse(member.Host.Address)).Dispose();
         authority.Sign("ann").Dispose();
         string own = Path.Combine(_folder, "m1"), ann = Path.Combine(_folder, "ann");

@@ -14,12 +14,11 @@ namespace Quorate.EndToEnd.Tests.Differential;
 public sealed class DifferentialTests(ITestOutputHelper output)
 {
     [Theory]
-    [InlineData("3.5", 3000)]
-    [InlineData("next", 1000)]
-    public async Task Random_requests_get_the_same_responses_as_from_Go_etcd(string release, int count)
+    [GoReleases(From = "3.5", EveryPatch = true)]
+    public async Task Random_requests_get_the_same_responses_as_from_Go_etcd(string release)
     {
         int first = Number("QUORATE_FIRST_SEED", 1);
-        int steps = Number("QUORATE_STEPS", count);
+        int steps = Number("QUORATE_STEPS", 2000);
         for (int seed = first; seed < first + Number("QUORATE_SEEDS", 1); seed++)
         {
             await CompareAsync(release, seed, steps);
@@ -31,16 +30,16 @@ public sealed class DifferentialTests(ITestOutputHelper output)
 
     private async Task CompareAsync(string release, int seed, int steps)
     {
-        string go = Programs.Go(release, "etcd");
-        PatchRules rules = await PatchRules.OfAsync(release);
+        var go = GoEtcd.Of(release);
         const string Flag = "--unsafe-no-fsync";
         await using TestCluster ours = await TestCluster.StartAsync([Programs.Etcd], Flag, "--bcrypt-cost=4");
 
         // Commit after every write. Go etcd lets a deleted user log in until its next commit, normally 100 ms later.
-        await using TestCluster theirs = await TestCluster.StartAsync([go], Flag, "--bcrypt-cost=4", "--backend-batch-limit=1");
+        await using TestCluster theirs =
+            await TestCluster.StartAsync([go.Etcd], Flag, "--bcrypt-cost=4", "--backend-batch-limit=1");
         using Side our = new(ours.Members[0]), their = new(theirs.Members[0]);
-        var random = new RandomSteps(seed, rules);
-        output.WriteLine($"etcd {rules.Version}, seed {seed}, {steps} steps");
+        var random = new RandomSteps(seed, go);
+        output.WriteLine($"etcd {go.Version}, seed {seed}, {steps} steps");
         var differences = new StringBuilder();
         int step = 0, found = 0;
         using TextWriter trace = Environment.GetEnvironmentVariable("QUORATE_TRACE") is { Length: > 0 } file

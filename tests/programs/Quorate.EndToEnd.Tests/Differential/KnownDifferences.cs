@@ -1,10 +1,11 @@
 using System.Text.RegularExpressions;
+using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>
 /// Recognizes the expected differences between responses: those between etcd releases, and those where Quorate deliberately
-/// differs from etcd. <see cref="PatchRules"/> lists the requests whose effects differ between releases. The differential tests
+/// differs from etcd. <see cref="GoEtcd"/> lists the requests whose effects differ between releases. The differential tests
 /// never generate the following requests, because etcd 3.5 and 3.7 handle them differently: an undefined sort order (spec 02 §3);
 /// two alarm types at once (spec 03 §4.1); watches from a negative revision (spec 02 §7.1); and changes to the root role (spec 03
 /// §6.2).

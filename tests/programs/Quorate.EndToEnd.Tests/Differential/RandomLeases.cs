@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
@@ -11,9 +12,9 @@ internal static class RandomLeases
 {
     private static readonly long[] s_seconds = [600, 1000, 9_000_000_000, 9_000_000_001];
 
-    public static Step Next(Random random, State state, PatchRules rules, string? user)
+    public static Step Next(Random random, State state, GoEtcd go, string? user)
     {
-        user = state.IsAuthOn && !rules.JudgesLeases ? "root" : user;
+        user = state.IsAuthOn && !go.JudgesLeases ? "root" : user;
         long id = state.Lease(random);
         switch (random.Next(10))
         {

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Differential;
@@ -13,22 +14,22 @@ internal sealed class RandomSteps
     private readonly RandomKeys _keys;
     private readonly RandomUsers _users;
 
-    private readonly PatchRules _rules;
+    private readonly GoEtcd _go;
     private readonly bool _asksOurs;
 
-    /// <param name="rules">The version-specific behavior of the Go etcd release under test.</param>
+    /// <param name="go">The version-specific behavior of the Go etcd release under test.</param>
     /// <param name="asksOurs">
     /// True if Go etcd and Quorate are members of the same cluster. Some requests must then be sent only to the Quorate member
     /// (<see cref="Step.IsOnlyForQuorate"/>), and some leases are left to expire.
     /// </param>
-    public RandomSteps(int seed, PatchRules rules, bool asksOurs = false)
+    public RandomSteps(int seed, GoEtcd go, bool asksOurs = false)
     {
-        _rules = rules;
+        _go = go;
         _asksOurs = asksOurs;
         State = new State { LeasesExpire = asksOurs };
         _random = new Random(seed);
         _keys = new RandomKeys(_random, State);
-        _users = new RandomUsers(_random, State, _keys, rules);
+        _users = new RandomUsers(_random, State, _keys, go);
     }
 
     public State State { get; }
@@ -130,7 +131,7 @@ internal sealed class RandomSteps
         < 58 => Step.Of(user, _keys.Delete(), (side, request, options) => side.Calls.Kv.DeleteRangeAsync(request, options)),
         < 80 => Txn(user),
         < 83 => Compaction(),
-        < 93 => RandomLeases.Next(_random, State, _rules, user),
+        < 93 => RandomLeases.Next(_random, State, _go, user),
         < 96 => Hash(),
         < 98 when !State.IsAlarmed => Watches(user),
         98 => Status(),
@@ -145,18 +146,19 @@ internal sealed class RandomSteps
     /// </summary>
     private Step Txn(string? user)
     {
-        bool isAlike = (!State.IsAlarmed || _rules.CountsNestedPuts)
-            && (!State.IsAuthOn || user == "root" || _rules.JudgesTransactions);
+        bool isAlike = (!State.IsAlarmed || _go.CountsNestedPuts)
+            && (!State.IsAuthOn || user == "root" || _go.JudgesTransactions);
         bool isForOurs = !isAlike && _asksOurs && _random.Next(2) == 0;
         TxnRequest txn = _keys.Txn(mayNest: isAlike || isForOurs);
         if (OperationsOf(txn).Any(operation => operation.RequestDeleteRange is { RangeEnd.Span: [0] }))
         {
             // Go etcd crashes on a put with ignore_value or ignore_lease if the same transaction has deleted the key
             // (spec 02 §5.3), so there would be no response to compare.
+            bool isRefused = _asksOurs && _go.IsSparedPutsOfDeletedKeys;
             foreach (PutRequest put in OperationsOf(txn).Select(operation => operation.RequestPut).OfType<PutRequest>())
             {
-                isForOurs |= _asksOurs && (put.IgnoreValue || put.IgnoreLease);
-                (put.IgnoreValue, put.IgnoreLease) = (put.IgnoreValue && _asksOurs, put.IgnoreLease && _asksOurs);
+                isForOurs |= isRefused && (put.IgnoreValue || put.IgnoreLease);
+                (put.IgnoreValue, put.IgnoreLease) = (put.IgnoreValue && isRefused, put.IgnoreLease && isRefused);
             }
         }
 
@@ -252,7 +254,7 @@ internal sealed class RandomSteps
             creates[index] = new WatchCreateRequest
             {
                 Key = key,
-                RangeEnd = State.IsAuthOn && !_rules.JudgesOpenWatches && end.Span is [0] ? ByteString.Empty : end,
+                RangeEnd = State.IsAuthOn && !_go.JudgesOpenWatches && end.Span is [0] ? ByteString.Empty : end,
                 StartRevision = _random.Next(2) == 0 ? 0 : _random.NextInt64(oldest, next + 1),
                 PrevKv = _random.Next(2) == 0,
                 WatchId = _random.Next(6) == 0 ? _random.Next(1, 4) : 0,

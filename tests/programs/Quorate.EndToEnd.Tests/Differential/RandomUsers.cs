@@ -1,11 +1,12 @@
 using Google.Protobuf;
+using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
 namespace Quorate.EndToEnd.Tests.Differential;
 
 /// <summary>Generates random requests on users and roles, mostly sent as root.</summary>
-internal sealed class RandomUsers(Random random, State state, RandomKeys keys, PatchRules rules)
+internal sealed class RandomUsers(Random random, State state, RandomKeys keys, GoEtcd go)
 {
     public const string RootPassword = "secret";
 
@@ -140,7 +141,7 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, P
     {
         // Go etcd sorts a list of more than twelve permissions differently if it was built with an old Go compiler.
         _grants[role] = _grants.GetValueOrDefault(role) + 1;
-        if (_grants[role] > MaxGrants && !rules.SortsManyPermissions)
+        if (_grants[role] > MaxGrants && !go.SortsManyPermissions)
         {
             _grants[role] = 0;
             return Step.Of("root", new AuthRoleDeleteRequest { Role = role },

@@ -39,14 +39,14 @@ public sealed class RecordingTests(ITestOutputHelper output)
         bool isAsked = !string.IsNullOrEmpty(asked);
         string file = isAsked ? asked! : Path.GetTempFileName();
         string program = Environment.GetEnvironmentVariable("QUORATE_RECORD_OF") is { Length: > 0 } given ? given
-            : Programs.Go("next", "etcd");
-        PatchRules rules = await PatchRules.OfProgramAsync(program);
+            : GoEtcd.Newest.Etcd;
+        var go = GoEtcd.At(program);
         await using TestCluster cluster = await TestCluster.StartAsync([program], Flag, "--bcrypt-cost=4",
             "--backend-batch-limit=1");
         await using StreamWriter recording = File.CreateText(file);
         using var side = new Side(cluster.Members[0], calls => calls.Intercept(new RecordingCalls(recording)));
         using var unrecorded = new Side(cluster.Members[0]);
-        var random = new RandomSteps(Number("QUORATE_FIRST_SEED", 1), rules);
+        var random = new RandomSteps(Number("QUORATE_FIRST_SEED", 1), go);
         int count = 0;
         foreach (Step step in random.Make().Where(step => !step.Request.Contains("watches", StringComparison.Ordinal))
             .Take(Number("QUORATE_STEPS", isAsked ? 3000 : Few)))
@@ -59,7 +59,7 @@ public sealed class RecordingTests(ITestOutputHelper output)
 
         await recording.DisposeAsync();
         Assert.All(await File.ReadAllLinesAsync(file), line => Assert.NotEmpty(RecordedCall.Parse(line).Answer));
-        output.WriteLine($"{count} steps of etcd {rules.Version} are in {file}");
+        output.WriteLine($"{count} steps of etcd {go.Version} are in {file}");
         if (!isAsked)
         {
             File.Delete(file);

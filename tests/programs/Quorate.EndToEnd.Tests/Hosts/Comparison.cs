@@ -8,12 +8,12 @@ internal static class Comparison
     /// <summary>Acts on an empty bed with the given server program. Throws if a step fails, and returns other faults.</summary>
     public delegate Task<IReadOnlyList<Fault>> Scenario(TestBed bed, string etcd);
 
-    public static string GoEtcdctl => Programs.Go("next", "etcdctl");
+    public static string GoEtcdctl => GoEtcd.Newest.Etcdctl;
 
     /// <summary>Fails if Quorate does worse, or if a step fails on either server: then there is nothing to compare.</summary>
     public static async Task AssertNoWorseAsync(Scenario scenario)
     {
-        string goEtcd = Programs.Go("next", "etcd");
+        string goEtcd = GoEtcd.Newest.Etcd;
         IReadOnlyList<Fault>[] faults = await Task.WhenAll(RunAsync(scenario, goEtcd), RunAsync(scenario, Programs.Etcd));
         string worse = string.Join("\n\n", Worse(faults[0], faults[1]));
         Assert.True(worse.Length == 0, worse);

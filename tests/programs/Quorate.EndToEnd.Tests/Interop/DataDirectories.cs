@@ -21,22 +21,21 @@ public sealed partial class DataDirectories
         ["key", "lease", "auth", "authUsers", "authRoles", "alarm", "members", "members_removed", "cluster"];
 
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_data_directory_keeps_all_data_when_Go_etcd_and_Quorate_take_turns_using_it(string version)
+    [GoReleases]
+    public async Task A_data_directory_keeps_all_data_when_Go_etcd_and_Quorate_take_turns_using_it(string release)
     {
-        string go = Programs.Go(version, "etcd");
-        await using var member = new ClusterMember("m1", Host.Loopback(), go);
+        var go = GoEtcd.Of(release);
+        await using var member = new ClusterMember("m1", Host.Loopback(), go.Etcd);
         string[] patience = ["--command-timeout=60s", "--dial-timeout=60s"];
-        Ctl ctl = new(Programs.Go(version, "etcdctl"), member.Host.ClientUrl) { Options = patience };
+        Ctl ctl = new(go.Etcdctl, member.Host.ClientUrl) { Options = patience };
         string[] left = [];
-        foreach ((string program, int step) in (IEnumerable<(string, int)>)[(go, 1), (Programs.Etcd, 2), (go, 3),
-            (Programs.Etcd, 4), (go, 5)])
+        foreach ((string program, int step) in (IEnumerable<(string, int)>)[(go.Etcd, 1), (Programs.Etcd, 2), (go.Etcd, 3),
+            (Programs.Etcd, 4), (go.Etcd, 5)])
         {
             member.Executable = program;
             member.ExtraArguments.Clear();
             member.ExtraArguments.AddRange(["--snapshot-count=10", "--bcrypt-cost=4"]);
-            member.ExtraArguments.AddRange(program == go ? [] : [$"--compat-version={version}"]);
+            member.ExtraArguments.AddRange(program == go.Etcd ? [] : [go.CompatFlag]);
             Ctl admin = step == 1 ? ctl : ctl with { Options = [.. patience, "--user=root:secret"] };
             if (step > 1)
             {
@@ -51,7 +50,7 @@ public sealed partial class DataDirectories
             await StartAsync(member, admin);
             await WorkAsync(admin, step);
             await member.Program!.StopAsync();
-            Assert.Equal(program != go, member.Program!.Output.Contains(UsesStoredIndex, StringComparison.Ordinal));
+            Assert.Equal(program != go.Etcd, member.Program!.Output.Contains(UsesStoredIndex, StringComparison.Ordinal));
             left = ReadAll(member);
             StoreIndex(member, program);
         }

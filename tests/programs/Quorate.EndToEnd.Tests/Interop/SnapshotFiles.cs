@@ -6,13 +6,15 @@ namespace Quorate.EndToEnd.Tests.Interop;
 [Interop]
 public sealed class SnapshotFiles
 {
-    [Fact]
-    public async Task The_Go_and_the_Quorate_etcdutl_both_read_the_databases_and_snapshots_of_Go_etcd_and_Quorate()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task The_Go_and_the_Quorate_etcdutl_both_read_the_databases_and_snapshots_of_Go_etcd_and_Quorate(string release)
     {
-        string goEtcd = Programs.Go("3.5", "etcd"), goCtl = Programs.Go("3.5", "etcdctl"), goUtl = Programs.Go("3.5", "etcdutl");
-        foreach (string server in (string[])[Programs.Etcd, goEtcd])
+        var go = GoEtcd.Of(release);
+        foreach (string server in (string[])[Programs.Etcd, go.Etcd])
         {
-            await using TestCluster cluster = await TestCluster.StartAsync([server]);
+            // From 3.6 on, etcd refuses a database with a newer storage version (spec 05 §6).
+            await using TestCluster cluster = await TestCluster.StartAsync([server], server == go.Etcd ? [] : [go.CompatFlag]);
             ClusterMember member = cluster.Members[0];
             var ctl = Ctl.To(member);
             for (int number = 0; number < 50; number++)
@@ -25,13 +27,13 @@ public sealed class SnapshotFiles
             {
                 string ours = Path.Combine(folder.FullName, "ours.db"), gos = Path.Combine(folder.FullName, "gos.db");
                 await ctl.RunAsync("snapshot", "save", ours);
-                await (ctl with { Program = goCtl }).RunAsync("snapshot", "save", gos);
+                await (ctl with { Program = go.Etcdctl }).RunAsync("snapshot", "save", gos);
                 await member.Program!.StopAsync();
                 string database = Path.Combine(folder.FullName, "copy.db");
                 File.Copy(Path.Combine(member.DataDirectory, "member", "snap", "db"), database);
                 foreach (string file in (string[])[ours, gos, database])
                 {
-                    string status = await Command.OutputAsync(goUtl, ["snapshot", "status", file]);
+                    string status = await Command.OutputAsync(go.SnapshotTool, ["snapshot", "status", file]);
                     string hash = status.Split(',')[0], revision = status.Split(',')[1];
                     string[] own = (await Command.OutputAsync(Programs.Etcdutl, ["snapshot", "status", file])).Split(',');
                     Assert.Equal((hash, revision), (own[0], own[1]));
@@ -39,8 +41,8 @@ public sealed class SnapshotFiles
 
                 // Quorate must start on a data directory restored by Go's etcdutl, and Go etcd on one restored by Quorate's
                 // etcdutl.
-                await RestoreAsync(goUtl, ours, Programs.Etcd);
-                await RestoreAsync(Programs.Etcdutl, gos, goEtcd);
+                await RestoreAsync(go.SnapshotTool, ours, Programs.Etcd);
+                await RestoreAsync(Programs.Etcdutl, gos, go.Etcd);
             }
             finally
             {

@@ -19,12 +19,13 @@ public sealed class DistantMembersTests
         await Task.WhenAll(cluster.Members.Select(member => RenewAsync(member, Leases)));
     }
 
-    [Fact]
-    [Interop]
-    public async Task One_stream_renews_many_leases_whether_Go_etcd_leads_or_follows()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task One_stream_renews_many_leases_whether_Go_etcd_leads_or_follows(string release)
     {
+        var go = GoEtcd.Of(release);
         await using TestCluster cluster =
-            await StartAsync([Programs.Etcd, Programs.Go("3.5", "etcd")], ours: "--compat-version=3.5");
+            await StartAsync([Programs.Etcd, go.Etcd], ours: go.CompatFlag);
         foreach (ClusterMember next in cluster.Members)
         {
             using Connection leader = new(await cluster.LeaderAsync()), target = new(next);

@@ -7,13 +7,12 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 public sealed class DivergenceTests
 {
     [Theory]
-    [InlineData("3.4", "3.4")]
-    [InlineData("next", "3.5")]
+    [GoReleases]
     public async Task A_Quorate_member_stops_serving_clients_if_its_data_differs_from_that_of_two_Go_etcd_members(
-        string release, string version)
+        string release)
     {
-        string go = Programs.Go(release, "etcd");
-        await using TestCluster cluster = MixedClusters.Create(version, Host.Loopbacks(3), [go, go, Programs.Etcd]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = MixedClusters.Create(go.Minor, Host.Loopbacks(3), [go.Etcd, go.Etcd, Programs.Etcd]);
         ClusterMember ours = cluster.Members[2];
         ours.ExtraArguments.Add(DivergenceReports.FrequentChecks);
         await MixedClusters.StartAsync(cluster);

@@ -18,27 +18,30 @@ public sealed class EmptyRangeTests
     private const int Transactions = 40;
 
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    [InlineData("next")]
+    [GoReleases]
     public async Task Permission_checks_match_Go_etcd_for_a_delete_whose_range_end_is_not_after_its_key(string release)
     {
-        string minor = (await PatchRules.OfAsync(release)).Minor;
-        await using TestCluster cluster = await MixedClusters.StartAsync(minor, Host.Loopbacks(2),
-            [Programs.Go(release, "etcd"), Programs.Etcd], "--bcrypt-cost=4");
-        using Side go = new(cluster.Members[0]), ours = new(cluster.Members[1]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await MixedClusters.StartAsync(go.Minor, Host.Loopbacks(2),
+            [go.Etcd, Programs.Etcd], "--bcrypt-cost=4");
+        using Side theirs = new(cluster.Members[0]), ours = new(cluster.Members[1]);
         var random = new Random(1);
         var writable = new ByteString[Users];
         for (int user = 0; user < Users; user++)
         {
-            writable[user] = await AddUserAsync(go.Calls.Auth, $"u{user}", permissions: user + 1, random);
+            writable[user] = await AddUserAsync(theirs.Calls.Auth, $"u{user}", permissions: user + 1, random);
         }
 
-        await CertifiedMembers.EnableUsersAsync(Ctl.To(go.Member));
+        await CertifiedMembers.EnableUsersAsync(Ctl.To(theirs.Member));
+        // etcd 3.6 and 3.7 disagree on some of these ranges, and Quorate follows the cluster version once that is decided.
+        using var http = new HttpClient();
+        await Eventually.HoldsAsync(async () => (await http.GetStringAsync($"{ours.Member.Host.ClientUrl}/version"))
+            .Contains($"\"etcdcluster\":\"{go.Minor}.", StringComparison.Ordinal), () => "the cluster version is not decided");
+
         int refused = 0;
         for (int user = 0; user < Users; user++)
         {
-            await go.LogInAsync($"u{user}", "p");
+            await theirs.LogInAsync($"u{user}", "p");
             for (int count = 0; count < Transactions; count++)
             {
                 int key = random.Next(26);
@@ -48,7 +51,7 @@ public sealed class EmptyRangeTests
                 txn.Failure.Add(new RequestOp { RequestDeleteRange = empty });
                 try
                 {
-                    await go.Calls.Kv.TxnAsync(txn, go.As($"u{user}"));
+                    await theirs.Calls.Kv.TxnAsync(txn, theirs.As($"u{user}"));
                 }
                 catch (RpcException error) when (error.StatusCode == StatusCode.PermissionDenied)
                 {

@@ -10,11 +10,13 @@ public sealed class ForeignNameTests
     /// A terminal with Latin-1 encoding can produce user and role names that are not valid UTF-8. etcd up to 3.6 accepts such
     /// names.
     /// </summary>
-    [Fact]
-    public async Task Quorate_and_Go_etcd_store_user_and_role_names_with_invalid_UTF8_identically()
+    [Theory]
+    [GoReleases(From = "3.5", To = "3.6")]
+    public async Task Quorate_and_Go_etcd_store_user_and_role_names_with_invalid_UTF8_identically(string release)
     {
-        await using TestCluster cluster = await MixedClusters.StartAsync("3.5", Host.Loopbacks(2),
-            [Programs.Go("3.5", "etcd"), Programs.Etcd], "--bcrypt-cost=4");
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await MixedClusters.StartAsync(go.Minor, Host.Loopbacks(2),
+            [go.Etcd, Programs.Etcd], "--bcrypt-cost=4");
         ClusterMember ours = cluster.Members[1];
         await TypeAsync("""
             c user add $'j\xfcrgen:p'; c user add $'j\xf6rgen:p'; c user add root:p; c user grant-role root root
@@ -37,6 +39,6 @@ public sealed class ForeignNameTests
             bucket => Assert.Equal(contents[0][bucket], contents[1][bucket]));
 
         Task TypeAsync(string lines) => Command.OutputAsync("bash", ["-ec",
-            $"c() {{ {Programs.Go("3.5", "etcdctl")} --endpoints={cluster.Members[0].Host.ClientUrl} \"$@\"; }}\n{lines}"]);
+            $"c() {{ {go.Etcdctl} --endpoints={cluster.Members[0].Host.ClientUrl} \"$@\"; }}\n{lines}"]);
     }
 }

@@ -9,27 +9,27 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class JoinMigrationTests
 {
-    private const string Version = "3.5";
-
     /// <summary>Each time a Quorate member has joined, one Go member is removed.</summary>
-    [Fact]
-    public async Task A_Go_etcd_cluster_can_be_migrated_to_Quorate_with_the_join_flag()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task A_Go_etcd_cluster_can_be_migrated_to_Quorate_with_the_join_flag(string release)
     {
+        var go = GoEtcd.Of(release);
         using var certified = new CertifiedMembers();
         await using var cluster = new TestCluster();
         ClusterMember[] old = [.. Enumerable.Range(1, 3)
-            .Select(number => certified.Make($"go{number}", Host.Loopback(), Version, Programs.Go(Version, "etcd")))];
+            .Select(number => certified.Make($"go{number}", Host.Loopback(), go.Minor, go.Etcd))];
         ClusterMember[] added = [.. Enumerable.Range(1, 3)
-            .Select(number => certified.Make($"new{number}", Host.Loopback(), Version, Programs.Etcd))];
+            .Select(number => certified.Make($"new{number}", Host.Loopback(), go.Minor, Programs.Etcd))];
         string initialCluster = string.Join(',', old.Select(member => member.PeerEntry));
         cluster.Members.AddRange([.. old, .. added]);
 
         // On loopback, every connection comes from 127.0.0.1, which is in no member's certificate.
-        Array.ForEach(old, member => member.ExtraArguments.Add("--experimental-peer-skip-client-san-verification"));
+        Array.ForEach(old, member => member.ExtraArguments.Add(go.SkipPeerSanFlag));
         Array.ForEach(added, member => member.ExtraArguments.Add("--peer-skip-client-san-verification"));
         Array.ForEach(old, member => member.Start(initialCluster));
         string[] flags = [.. certified.ClientFlags, "--dial-timeout=20s", "--command-timeout=20s"];
-        var ctl = new Ctl(Programs.Go(Version, "etcdctl"), Ctl.EndpointsOf(old)) { Options = flags };
+        var ctl = new Ctl(go.Etcdctl, Ctl.EndpointsOf(old)) { Options = flags };
         await ctl.UntilAsync(_ => true, "endpoint", "health");
         await CertifiedMembers.EnableUsersAsync(ctl);
         ctl = ctl with { Options = [.. flags, "--user=root:secret"] };

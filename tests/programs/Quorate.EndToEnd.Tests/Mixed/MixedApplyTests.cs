@@ -1,4 +1,3 @@
-using Quorate.EndToEnd.Tests.Differential;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
@@ -18,12 +17,10 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
     private static readonly string[] s_flags = ["--bcrypt-cost=4", "--strict-reconfig-check=false"];
 
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    [InlineData("next")]
+    [GoReleases(EveryPatch = true)]
     public async Task Random_requests_produce_the_same_bbolt_bucket_contents_in_Quorate_and_Go_etcd(string release)
     {
-        PatchRules rules = await PatchRules.OfAsync(release);
+        var go = GoEtcd.Of(release);
         int firstSeed = Number("QUORATE_FIRST_SEED", DefaultSeed), requests = Number("QUORATE_APPLY_REQUESTS", DefaultRequests);
         int runs = (requests + RequestsOfRun - 1) / RequestsOfRun;
         string[] failures = new string[runs];
@@ -33,11 +30,11 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
         {
             try
             {
-                await using TestCluster cluster = MixedClusters.Create(rules.Minor, Host.Loopbacks(2),
-                    [Programs.Go(release, "etcd"), Programs.Etcd], s_flags);
+                await using TestCluster cluster = MixedClusters.Create(go.Minor, Host.Loopbacks(2),
+                    [go.Etcd, Programs.Etcd], s_flags);
                 cluster.Members[1].ExtraArguments.Add(DivergenceReports.FrequentChecks);
                 await MixedClusters.StartAsync(cluster);
-                await new SameLog(rules, output)
+                await new SameLog(go, output)
                     .AssertAsync(cluster, firstSeed + run, Math.Min(RequestsOfRun, requests - (run * RequestsOfRun)));
                 output.WriteLine($"{await DivergenceReports.AssertNoneAsync(cluster.Members[1])} hashes compared, no alarm");
             }
@@ -50,12 +47,14 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
         Assert.DoesNotContain(failures, failure => failure is not null);
     }
 
-    [Fact]
-    public async Task Quorate_and_Go_etcd_store_the_same_data_for_random_requests_after_a_restore_with_a_revision_bump()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task Quorate_and_Go_etcd_store_the_same_data_for_random_requests_after_a_restore_with_a_revision_bump(
+        string release)
     {
-        PatchRules rules = await PatchRules.OfAsync("next");
+        var go = GoEtcd.Of(release);
         string file = Path.GetTempFileName();
-        await using (TestCluster source = await TestCluster.StartAsync([Programs.Go("next", "etcd")]))
+        await using (TestCluster source = await TestCluster.StartAsync([go.Etcd]))
         {
             var ctl = Ctl.To(source.Members[0]);
             foreach (string key in (string[])["a", "b", "c", "a"])
@@ -68,9 +67,9 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
             await ctl.RunAsync("snapshot", "save", file);
         }
 
-        await using TestCluster cluster = MixedClusters.Create(rules.Minor, Host.Loopbacks(2),
-            [Programs.Go("next", "etcd"), Programs.Etcd], s_flags);
-        foreach ((ClusterMember member, string tool) in cluster.Members.Zip([Programs.Go("next", "etcdutl"), Programs.Etcdutl]))
+        await using TestCluster cluster = MixedClusters.Create(go.Minor, Host.Loopbacks(2),
+            [go.Etcd, Programs.Etcd], s_flags);
+        foreach ((ClusterMember member, string tool) in cluster.Members.Zip([go.SnapshotTool, Programs.Etcdutl]))
         {
             await Command.OutputAsync(tool,
             [
@@ -85,7 +84,7 @@ public sealed class MixedApplyTests(ITestOutputHelper output)
         cluster.Members[1].ExtraArguments.Add(DivergenceReports.FrequentChecks);
         await MixedClusters.StartAsync(cluster);
         await cluster.AssertEqualHashesAsync();
-        await new SameLog(rules, output).AssertAsync(cluster, DefaultSeed, RequestsAfterRestore);
+        await new SameLog(go, output).AssertAsync(cluster, DefaultSeed, RequestsAfterRestore);
         await cluster.AssertEqualHashesAsync();
         await DivergenceReports.AssertNoneAsync(cluster.Members[1]);
     }

@@ -8,35 +8,25 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 [Interop]
 public sealed class MixedClusterTests
 {
-    public static TheoryData<string, bool, bool, bool> Joins()
-    {
-        var data = new TheoryData<string, bool, bool, bool>();
-        foreach (string version in (string[])["3.4", "3.5"])
-        {
-            data.Add(version, true, false, false);
-            data.Add(version, true, true, true);
-            data.Add(version, false, false, true);
-            data.Add(version, false, true, false);
-        }
-
-        return data;
-    }
-
     /// <summary>The new member also becomes the leader, and is removed at the end.</summary>
     /// <param name="oursJoins">True if Quorate joins a Go etcd cluster, false for the reverse.</param>
     /// <param name="learner">Whether the new member joins as a learner and is then promoted.</param>
     /// <param name="bySnapshot">Whether the new member catches up from a snapshot instead of the log.</param>
     [Theory]
-    [MemberData(nameof(Joins))]
+    [GoReleases(true, false, false)]
+    [GoReleases(true, true, true)]
+    [GoReleases(false, false, true)]
+    [GoReleases(false, true, false)]
     public async Task A_mixed_cluster_of_Quorate_and_Go_etcd_stays_consistent_when_a_member_joins(
-        string version, bool oursJoins, bool learner,
+        string release, bool oursJoins, bool learner,
         bool bySnapshot)
     {
-        string go = Programs.Go(version, "etcd"), kind = oursJoins ? go : Programs.Etcd;
+        var go = GoEtcd.Of(release);
+        string kind = oursJoins ? go.Etcd : Programs.Etcd;
         string[] flags = [$"--snapshot-count={(bySnapshot ? 100 : 10_000)}", "--strict-reconfig-check=false"];
-        await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(3), [kind, kind, kind], flags);
+        await using TestCluster cluster = await MixedClusters.StartAsync(go.Minor, Host.Loopbacks(3), [kind, kind, kind], flags);
         await SameState.MakeAsync(cluster.Members[0]);
-        var ctl = new Ctl(Programs.Go(version, "etcdctl"), Ctl.EndpointsOf(cluster.Members));
+        var ctl = new Ctl(go.Etcdctl, Ctl.EndpointsOf(cluster.Members));
         ClusterMember[] serving = [.. cluster.Members];
         await using var clients = new RecordedClients(() => serving);
         await clients.MoreAsync(200);
@@ -45,8 +35,8 @@ public sealed class MixedClusterTests
             await FillLogAsync(cluster.Members[1]);
         }
 
-        var newcomer = new ClusterMember("newcomer", Host.Loopback(), oursJoins ? Programs.Etcd : go);
-        newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(version, newcomer.Executable, flags));
+        var newcomer = new ClusterMember("newcomer", Host.Loopback(), oursJoins ? Programs.Etcd : go.Etcd);
+        newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(go.Minor, newcomer.Executable, flags));
         string id = await MixedClusters.AddAsync(cluster, ctl, newcomer, learner);
         if (learner)
         {
@@ -54,7 +44,11 @@ public sealed class MixedClusterTests
         }
 
         await cluster.HealthyAsync();
-        Assert.Equal(bySnapshot, newcomer.Program!.Output.Contains("restored snapshot", StringComparison.Ordinal));
+        if (bySnapshot || !(oursJoins && go.SnapshotsInMemory))
+        {
+            Assert.Equal(bySnapshot, newcomer.Program!.Output.Contains("restored snapshot", StringComparison.Ordinal));
+        }
+
         serving = [.. cluster.Members];
         await MixedClusters.MoveLeaderAsync(cluster, newcomer);
         await clients.MoreAsync(100);

@@ -7,12 +7,12 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 public sealed class MixedLeadershipTests
 {
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_mixed_cluster_stays_linearizable_through_leadership_transfers_and_leader_crashes(string version)
+    [GoReleases]
+    public async Task A_mixed_cluster_stays_linearizable_through_leadership_transfers_and_leader_crashes(string release)
     {
-        string go = Programs.Go(version, "etcd");
-        await using TestCluster cluster = await MixedClusters.StartAsync(version, Host.Loopbacks(3), [go, Programs.Etcd, go]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster =
+            await MixedClusters.StartAsync(go.Minor, Host.Loopbacks(3), [go.Etcd, Programs.Etcd, go.Etcd]);
         await SameState.MakeAsync(cluster.Members[1]);
         await using var clients = new RecordedClients(() => cluster.Members);
         for (int round = 0; round < TestSize.Of(usual: 4, full: 10); round++)
@@ -38,12 +38,11 @@ public sealed class MixedLeadershipTests
     }
 
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_mixed_cluster_stays_linearizable_when_a_leader_or_follower_is_partitioned(string version)
+    [GoReleases]
+    public async Task A_mixed_cluster_stays_linearizable_when_a_leader_or_follower_is_partitioned(string release)
     {
+        var go = GoEtcd.Of(release);
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
-        string go = Programs.Go(version, "etcd");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         var hosts = new List<Host>();
         foreach (string address in (string[])["192.168.10.11", "192.168.10.12", "192.168.10.13"])
@@ -51,7 +50,8 @@ public sealed class MixedLeadershipTests
             hosts.Add(await network.AddHostAsync(address));
         }
 
-        await using TestCluster cluster = await MixedClusters.StartAsync(version, hosts, [go, Programs.Etcd, Programs.Etcd]);
+        await using TestCluster cluster =
+            await MixedClusters.StartAsync(go.Minor, hosts, [go.Etcd, Programs.Etcd, Programs.Etcd]);
         await SameState.MakeAsync(cluster.Members[0]);
 
         // Each client connects from the host of the member that it calls, so the partitioned member still gets requests.

@@ -7,12 +7,14 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 public sealed class MixedRefusalTests
 {
     /// <summary>Also checks that a member with a mismatched cluster ID logs the mismatch and keeps running.</summary>
-    [Fact]
-    public async Task A_joining_member_exits_if_its_compat_version_is_older_than_the_cluster_version()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task A_joining_member_exits_if_its_compat_version_is_older_than_the_cluster_version(string release)
     {
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Go("3.5", "etcd")]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd]);
         ClusterMember running = cluster.Members[0];
-        var ctl = new Ctl(Programs.Go("3.5", "etcdctl"), running.Host.ClientUrl);
+        var ctl = new Ctl(go.Etcdctl, running.Host.ClientUrl);
         await ctl.UntilAsync(_ => true, "endpoint", "status");
 
         await using var old = new ClusterMember("old", Host.Loopback(), Programs.Etcd);
@@ -20,7 +22,7 @@ public sealed class MixedRefusalTests
         old.ExtraArguments.Add("--compat-version=3.4");
         old.Start($"{running.PeerEntry},{old.PeerEntry}", "existing");
         await RefusesAsync(old, "incompatible with current running cluster",
-            "start this member with --compat-version=3.5 or higher");
+            $"start this member with {go.CompatFlag} or higher");
 
         await using var stray = new ClusterMember("stray", Host.Loopback(), Programs.Etcd);
         stray.Start($"{running.PeerEntry},{stray.PeerEntry}", "new");

@@ -16,12 +16,11 @@ public sealed class MixedReplacementTests
     private const int Leases = 100;
 
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_migration_from_Go_etcd_to_Quorate_and_back_loses_no_writes_events_or_leases(string version)
+    [GoReleases(FullSizeOnly = "3.5")]
+    public async Task A_migration_from_Go_etcd_to_Quorate_and_back_loses_no_writes_events_or_leases(string release)
     {
-        string go = Programs.Go(version, "etcd");
-        await using TestCluster cluster = await TestCluster.StartAsync([go, go, go]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd, go.Etcd, go.Etcd]);
         ClusterMember[] serving = [.. cluster.Members];
         long first = await RevisionAsync(cluster.Members[0]) + 1;
         await using var load = new WriteLoad(serving, Writers, pause: TestSize.Of(usual: 20, full: 0));
@@ -31,11 +30,11 @@ public sealed class MixedReplacementTests
         await load.MoreAsync(100);
         load.StartMeasuringPauses();
         int count = 0;
-        foreach (string program in (string[])[Programs.Etcd, Programs.Etcd, Programs.Etcd, go, go, go])
+        foreach (string program in (string[])[Programs.Etcd, Programs.Etcd, Programs.Etcd, go.Etcd, go.Etcd, go.Etcd])
         {
-            var ctl = new Ctl(Programs.Go(version, "etcdctl"), Ctl.EndpointsOf(cluster.Members));
+            var ctl = new Ctl(go.Etcdctl, Ctl.EndpointsOf(cluster.Members));
             var newcomer = new ClusterMember($"n{++count}", Host.Loopback(), program);
-            newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(version, program));
+            newcomer.ExtraArguments.AddRange(MixedClusters.FlagsFor(go.Minor, program));
             await MixedClusters.AddAsync(cluster, ctl, newcomer);
             await cluster.HealthyAsync();
 

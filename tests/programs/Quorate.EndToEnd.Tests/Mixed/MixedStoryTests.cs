@@ -16,24 +16,23 @@ public sealed partial class MixedStoryTests : IDisposable
 
     /// <summary>The cluster has Go etcd and Quorate members, and uses TLS and auth.</summary>
     [Theory]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task The_Go_and_the_Quorate_etcdctl_can_both_add_and_remove_a_member_of_a_mixed_cluster(string version)
+    [GoReleases]
+    public async Task The_Go_and_the_Quorate_etcdctl_can_both_add_and_remove_a_member_of_a_mixed_cluster(string release)
     {
+        var go = GoEtcd.Of(release);
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
-        string go = Programs.Go(version, "etcd");
         await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
         var members = new List<ClusterMember>();
         foreach ((string address, string program) in ((string, string)[])
-            [("192.168.10.109", go), ("192.168.10.110", Programs.Etcd), ("192.168.10.114", go)])
+            [("192.168.10.109", go.Etcd), ("192.168.10.110", Programs.Etcd), ("192.168.10.114", go.Etcd)])
         {
-            members.Add(_certified.Make($"etcd0{members.Count + 1}", await network.AddHostAsync(address), version, program));
+            members.Add(_certified.Make($"etcd0{members.Count + 1}", await network.AddHostAsync(address), go.Minor, program));
         }
 
         Host fourthHost = await network.AddHostAsync("192.168.10.117");
         string initialCluster = string.Join(',', members.Select(member => member.PeerEntry));
         members.ForEach(member => member.Start(initialCluster));
-        var gos = new Ctl(Programs.Go(version, "etcdctl"), Ctl.EndpointsOf(members), network.Switch)
+        var gos = new Ctl(go.Etcdctl, Ctl.EndpointsOf(members), network.Switch)
         {
             // On a busy machine a command may exceed the default timeout of five seconds.
             Options = [.. _certified.ClientFlags, "--command-timeout=60s", "--dial-timeout=30s"],
@@ -52,8 +51,9 @@ public sealed partial class MixedStoryTests : IDisposable
                 Assert.Contains("User: alice", await one.UntilAsync(_ => true, "user", "get", "alice"), StringComparison.Ordinal);
             }
 
-            await RunAsync(gos, members, _certified.Make("etcd04", fourthHost, version, Programs.Etcd));
-            await RunAsync(gos with { Program = Programs.Etcdctl }, members, _certified.Make("etcd04", fourthHost, version, go));
+            await RunAsync(gos, members, _certified.Make("etcd04", fourthHost, go.Minor, Programs.Etcd));
+            await RunAsync(gos with { Program = Programs.Etcdctl }, members,
+                _certified.Make("etcd04", fourthHost, go.Minor, go.Etcd));
         }
         finally
         {
@@ -68,7 +68,8 @@ public sealed partial class MixedStoryTests : IDisposable
     private static async Task RunAsync(Ctl ctl, List<ClusterMember> three, ClusterMember fourth)
     {
         await using ClusterMember _ = fourth;
-        Assert.Contains("|  NAME  |", await ctl.RunAsync("--write-out=table", "member", "list"), StringComparison.Ordinal);
+        string table = GoEtcd.WithAsciiTables(await ctl.RunAsync("--write-out=table", "member", "list"));
+        Assert.Contains("|  NAME  |", table, StringComparison.Ordinal);
         string added = await ctl.UntilAsync(_ => true, "member", "add", fourth.Name, $"--peer-urls={fourth.Host.PeerUrl}");
         string id = Added().Match(added).Groups["id"].Value;
         fourth.Start(Added().Match(added).Groups["cluster"].Value, "existing");

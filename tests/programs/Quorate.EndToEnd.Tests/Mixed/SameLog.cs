@@ -14,7 +14,7 @@ namespace Quorate.EndToEnd.Tests.Mixed;
 /// Sends random requests to a cluster of one Go etcd member and one Quorate member, which take turns as leader. Afterwards,
 /// compares the database buckets of the two members.
 /// </summary>
-internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output)
+internal sealed partial class SameLog(GoEtcd go, ITestOutputHelper output)
 {
     private const int RequestsOfLeader = 100;
 
@@ -26,7 +26,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     /// releases check permissions differently from Quorate when they apply an entry. In a cluster with such a release, Quorate
     /// therefore checks permissions before it proposes a request. That check needs all earlier auth changes to be applied.
     /// </summary>
-    private bool NeedsWaits => !rules.JudgesTransactions;
+    private bool NeedsWaits => !go.JudgesTransactions;
 
     /// <summary>Sends the requests that a seed generates, and asserts that both members have the same buckets.</summary>
     /// <param name="cluster">The Go etcd member and the Quorate member, in this order.</param>
@@ -45,10 +45,10 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
                     && contents.All(each => each.Compactions.Scheduled == each.Compactions.Finished);
             },
             () => $"the members are at {contents[0].Index} and {contents[1].Index}");
-        output.WriteLine($"etcd {rules.Version}, seed {seed}: {counts.Values.Sum(count => count.Done)} requests done, "
+        output.WriteLine($"etcd {go.Version}, seed {seed}: {counts.Values.Sum(count => count.Done)} requests done, "
             + $"{counts.Values.Sum(count => count.Refused)} refused; "
             + string.Join(", ", counts.Select(count => $"{count.Key} {count.Value.Done}+{count.Value.Refused}")));
-        string differences = Compare(contents[0], contents[1], rules.Minor);
+        string differences = Compare(contents[0], contents[1]);
         Assert.True(differences.Length == 0, $"seed {seed}, Go's and ours:{differences}");
     }
 
@@ -56,7 +56,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
         SortedDictionary<string, (int Done, int Refused)> counts)
     {
         var random = new Random(seed);
-        var steps = new RandomSteps(seed, rules, asksOurs: true);
+        var steps = new RandomSteps(seed, go, asksOurs: true);
         Side[] sides = [.. cluster.Members.Select(member => new Side(member))];
         var members = new RandomMembers(random);
         int number = 0;
@@ -146,9 +146,9 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     /// the members would then diverge, even in a pure Go etcd cluster (spec 04 §7.6).
     /// </summary>
     private bool IsOnlyForQuorate(Step step) => step.IsOnlyForQuorate
-        || (!rules.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
-        || (!rules.RefusesOddGrants && Has(step, "GrantPermission"))
-        || (rules.Version.Minor < 7 && Has(step, nameof(TxnRequest)) && Has(step, "\"revision\""));
+        || (!go.KeepsLearners && Has(step, nameof(MemberUpdateRequest)))
+        || (!go.RefusesOddGrants && Has(step, "GrantPermission"))
+        || (!go.ChecksRevisionsEverywhere && Has(step, nameof(TxnRequest)) && Has(step, "\"revision\""));
 
     private static bool Has(Step step, string word) => step.Request.Contains(word, StringComparison.Ordinal);
 
@@ -249,7 +249,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
             deadline: Connection.Within(30));
     }
 
-    private string Compare(BucketContents gos, BucketContents ours, string version)
+    private string Compare(BucketContents gos, BucketContents ours)
     {
         var text = new StringBuilder();
         foreach (byte[] bucket in Buckets.All.Where(bucket => bucket != Buckets.Meta && bucket != Buckets.Cluster))
@@ -259,14 +259,12 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
             {
                 (left, right) = (Members(left), Members(right));
             }
-            else if (bucket == Buckets.AuthUsers && version == "3.4")
+            else if (bucket == Buckets.AuthUsers && !go.ReplicatesPasswordHashes)
             {
-                // In etcd 3.4 each member hashes passwords itself with its own salt, so the hashes differ.
                 (left, right) = (Users(left), Users(right));
             }
-            else if (bucket == Buckets.Key && version == "3.4")
+            else if (bucket == Buckets.Key && !go.KeepsLastTombstone)
             {
-                // Before etcd 3.4.34, a compaction also removes a tombstone at exactly the compacted revision (spec 05 §8).
                 string last = $"{ours.Compactions.Finished?[..16]}5F";
                 right = right.Where(pair =>
                     !(pair.Key.StartsWith(last, StringComparison.Ordinal) && pair.Key.EndsWith("74", StringComparison.Ordinal)))
@@ -296,7 +294,7 @@ internal sealed partial class SameLog(PatchRules rules, ITestOutputHelper output
     {
         using JsonDocument document = JsonDocument.Parse(Convert.FromHexString(pair.Value));
         JsonElement root = document.RootElement;
-        string urls = rules.StoresMemberUpdates ? $"{root.GetProperty("peerURLs")}" : "";
+        string urls = go.StoresMemberUpdates ? $"{root.GetProperty("peerURLs")}" : "";
         return $"{root.GetProperty("id")} {urls} {(root.TryGetProperty("isLearner", out JsonElement learner) ? learner : "")}";
     });
 

@@ -12,12 +12,13 @@ public sealed class V2DataTests
     private const string Refusal = "illegal v2store content";
 
     [Theory]
-    [InlineData("--snapshot-count=1")]
-    [InlineData("--snapshot-count=1000")]
-    public async Task A_data_directory_with_v2_keys_is_rejected_until_the_operator_agrees_to_drop_them(string snapshots)
+    [GoReleases("--snapshot-count=1", From = "3.5", To = "3.5")]
+    [GoReleases("--snapshot-count=1000", From = "3.5", To = "3.5")]
+    public async Task A_data_directory_with_v2_keys_is_rejected_until_the_operator_agrees_to_drop_them(
+        string release, string snapshots)
     {
-        string go = Programs.Go("3.5", "etcd");
-        await using TestCluster cluster = await TestCluster.StartAsync([go], "--enable-v2", snapshots);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd], "--enable-v2", snapshots);
         ClusterMember member = cluster.Members[0];
         using var http = new HttpClient { BaseAddress = new Uri(member.Host.ClientUrl) };
         (await http.PutAsync("/v2/keys/old?value=kept", null)).EnsureSuccessStatusCode();
@@ -33,12 +34,12 @@ public sealed class V2DataTests
         Assert.Contains("Quorate refuses it", check.Output, StringComparison.Ordinal);
 
         member.Executable = Programs.Etcd;
-        member.ExtraArguments.Add("--compat-version=3.5");
+        member.ExtraArguments.Add(go.CompatFlag);
         member.Restart();
         Assert.Equal(1, await member.Program!.ExitAsync());
         Assert.Contains(Refusal, member.Program.Output, StringComparison.Ordinal);
 
-        await RestartAsync(member, go, "--enable-v2");
+        await RestartAsync(member, go.Etcd, "--enable-v2");
         Assert.Contains("kept", await http.GetStringAsync("/v2/keys/old"), StringComparison.Ordinal);
 
         await member.KillAsync();

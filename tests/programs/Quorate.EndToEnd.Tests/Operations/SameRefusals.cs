@@ -28,11 +28,11 @@ public sealed class SameRefusals
             "--cipher-suites=FOO", "--config-file=/nonexist.yml", "--initial-cluster=x=http://a:1", "--initial-cluster=m=ftp://x",
     ];
 
-    [Fact]
-    [Interop]
-    public async Task The_server_rejects_invalid_flags_with_the_same_error_as_Go_etcd()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task The_server_rejects_invalid_flags_with_the_same_error_as_Go_etcd(string release)
     {
-        string go = Programs.Go("3.5", "etcd");
+        string go = GoEtcd.Of(release).Etcd;
         await Parallel.ForEachAsync(s_cases, new ParallelOptions { MaxDegreeOfParallelism = 2 }, async (arguments, _) =>
         {
             Assert.Equal(await StartErrorAsync(go, arguments), await StartErrorAsync(Programs.Etcd, arguments));

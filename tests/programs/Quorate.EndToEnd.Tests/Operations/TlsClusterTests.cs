@@ -20,13 +20,13 @@ public sealed class TlsClusterTests : IDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    [Fact]
-    [Interop]
-    public async Task Quorate_and_Go_etcd_members_authenticate_each_other_with_mutual_TLS()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task Quorate_and_Go_etcd_members_authenticate_each_other_with_mutual_TLS(string release)
     {
-        string go = Programs.Go("3.5", "etcd");
+        var go = GoEtcd.Of(release);
         await using var cluster = new TestCluster();
-        foreach (string program in (string[])[go, Programs.Etcd, Programs.Etcd])
+        foreach (string program in (string[])[go.Etcd, Programs.Etcd, Programs.Etcd])
         {
             var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
             // Include "localhost" in the certificate, because peers on one machine connect from 127.0.0.1, whichever address they
@@ -42,7 +42,7 @@ public sealed class TlsClusterTests : IDisposable
 
         cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
         _authority.Sign("client").Dispose();
-        foreach (string ctl in (string[])[Programs.Go("3.5", "etcdctl"), Programs.Etcdctl])
+        foreach (string ctl in (string[])[go.Etcdctl, Programs.Etcdctl])
         {
             foreach (ClusterMember member in cluster.Members)
             {
@@ -55,7 +55,7 @@ public sealed class TlsClusterTests : IDisposable
         // A client with a certificate from an untrusted CA is rejected.
         using var untrusted = new TestAuthority(_directory, "strangers");
         untrusted.Sign("stranger").Dispose();
-        Command refused = await Client(Programs.Go("3.5", "etcdctl"), cluster.Members[1],
+        Command refused = await Client(go.Etcdctl, cluster.Members[1],
             "stranger").TryAsync("--command-timeout=1s", "--dial-timeout=1s", "get", "a");
         Assert.NotEqual(0, refused.ExitCode);
         await Eventually.HoldsAsync(() =>
@@ -71,13 +71,13 @@ public sealed class TlsClusterTests : IDisposable
             output.Contains("OK", StringComparison.Ordinal), "put", "renewed", "yes");
     }
 
-    [Fact]
-    [Interop]
-    public async Task Quorate_and_Go_etcd_members_form_a_cluster_with_auto_TLS()
+    [Theory]
+    [GoReleases(From = "3.5")]
+    public async Task Quorate_and_Go_etcd_members_form_a_cluster_with_auto_TLS(string release)
     {
-        string go = Programs.Go("3.5", "etcd");
+        var go = GoEtcd.Of(release);
         await using var cluster = new TestCluster();
-        foreach (string program in (string[])[go, Programs.Etcd, Programs.Etcd])
+        foreach (string program in (string[])[go.Etcd, Programs.Etcd, Programs.Etcd])
         {
             var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
             member.ExtraArguments.AddRange(["--auto-tls", "--peer-auto-tls"]);
@@ -87,13 +87,13 @@ public sealed class TlsClusterTests : IDisposable
         cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
         foreach (ClusterMember member in cluster.Members)
         {
-            var ctl = new Ctl(Programs.Go("3.5", "etcdctl"), member.Host.ClientUrl);
+            var ctl = new Ctl(go.Etcdctl, member.Host.ClientUrl);
             await ctl.UntilAsync(output => output.Contains("OK", StringComparison.Ordinal), "--insecure-transport=false",
                 "--insecure-skip-tls-verify", "put", "a", "b");
 
             // Quorate's generated certificate is a CA, so a client can trust it with --cacert. The certificate that etcd 3.5
             // generates is not a CA.
-            if (member.Executable != go)
+            if (member.Executable != go.Etcd)
             {
                 await ctl.RunAsync($"--cacert={member.DataDirectory}/fixtures/client/cert.pem", "get", "a");
             }
@@ -101,16 +101,16 @@ public sealed class TlsClusterTests : IDisposable
     }
 
     [Theory]
-    [InlineData("TLS1.2", "", false)]
-    [InlineData("TLS1.3", "", false)]
-    [InlineData("TLS1.2", "", true)]
-    [InlineData("TLS1.3", "", true)]
-    [InlineData("TLS1.2", "next", false, Traits = [Needs.Key, Needs.Interop])]
+    [InlineData("", "TLS1.2", false)]
+    [InlineData("", "TLS1.3", false)]
+    [InlineData("", "TLS1.2", true)]
+    [InlineData("", "TLS1.3", true)]
+    [GoReleases("TLS1.2", false, From = "3.5")]
     public async Task A_member_logs_the_TLS_error_when_a_peer_rejects_the_common_name_in_the_members_certificate(
-        string protocol, string version, bool isMutual)
+        string release, string protocol, bool isMutual)
     {
         await using var cluster = new TestCluster();
-        foreach (string program in (string[])[version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd"), Programs.Etcd])
+        foreach (string program in (string[])[release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd, Programs.Etcd])
         {
             var member = new ClusterMember($"m{cluster.Members.Count + 1}", Host.Loopback() with { Scheme = "https" }, program);
             _authority.Sign(member.Name, IPAddress.Parse(member.Host.Address), "localhost").Dispose();

@@ -18,7 +18,7 @@ public sealed class PressureTests
     {
         foreach (int seed in Enumerable.Range(Number("QUORATE_FIRST_SEED"), Number("QUORATE_SEEDS")))
         {
-            long go = await RunAsync(Programs.Go("next", "etcd"), seed, memory: null);
+            long go = await RunAsync(GoEtcd.Newest.Etcd, seed, memory: null);
             long memory = Math.Max(go, LeastMemory);
             long ours = await RunAsync(Programs.Etcd, seed, memory);
             TestContext.Current.TestOutputHelper?.WriteLine($"seed {seed}: Go etcd {go >> 20} MiB, Quorate {ours >> 20} MiB");

@@ -14,9 +14,6 @@ public static class ProcessEnvironment
             start.Environment.Remove(name);
         }
 
-        // etcdctl 3.4 defaults to the v2 API on some systems.
-        start.Environment["ETCDCTL_API"] = "3";
-
         // Disable dynamic PGO, because these short-lived programs exit before it could pay off.
         start.Environment["DOTNET_TieredPGO"] = "0";
         foreach ((string name, string value) in additions ?? new Dictionary<string, string>())

@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>Finds the executables of Quorate (published, or built with the tests) and of Go etcd.</summary>
+/// <summary>Finds the executables of Quorate, published or built with the tests.</summary>
 public static class Programs
 {
     public static string Etcd => Ours("etcd");
@@ -10,18 +10,6 @@ public static class Programs
     public static string Etcdctl => Ours("etcdctl");
 
     public static string Etcdutl => Ours("etcdutl");
-
-    /// <summary>
-    /// Returns the path of a Go etcd executable. The version is "3.4", "3.5" or "next" (the newest patch release of 3.5).
-    /// </summary>
-    public static string Go(string version, string name)
-    {
-        string? root = Environment.GetEnvironmentVariable("QUORATE_GO_ETCD");
-        Needs.Require(!string.IsNullOrEmpty(root), "QUORATE_GO_ETCD does not name a directory with Go etcd");
-        string path = Path.Combine(root!, version, name);
-        Needs.Require(File.Exists(path), $"Go etcd is missing: {path}");
-        return path;
-    }
 
     /// <summary>Returns the path of a program of Quorate.</summary>
     public static string Ours(string name)

@@ -47,14 +47,13 @@ public sealed class LargeSnapshotTests
     }
 
     [Theory]
-    [Interop]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_Go_etcd_member_receives_the_whole_database_in_one_snapshot(string version)
+    [GoReleases]
+    public async Task A_Go_etcd_member_receives_the_whole_database_in_one_snapshot(string release)
     {
-        var added = new ClusterMember("added", Host.Loopback(), Programs.Go(version, "etcd"));
+        var go = GoEtcd.Of(release);
+        var added = new ClusterMember("added", Host.Loopback(), go.Etcd);
         await using TestCluster cluster =
-            await TestCluster.StartAsync([Programs.Etcd], [.. Ballast.Flags, $"--compat-version={version}"]);
+            await TestCluster.StartAsync([Programs.Etcd], [.. Ballast.Flags, go.CompatFlag]);
         await Ballast.WriteAsync(cluster.Members[0], megabytes: 30);
         await AddLearnerAsync(cluster, added);
         await PromoteAsync(cluster, added);

@@ -78,13 +78,11 @@ public sealed class LostQuorumTests
 
     /// <summary>Go etcd must be able to start on the data directory that Quorate's "etcdutl recover" produces.</summary>
     [Theory]
-    [Interop]
-    [InlineData("3.5")]
-    [InlineData("next")]
-    public async Task Etcdutl_checks_and_recovers_data_directories_of_Go_etcd(string version)
+    [GoReleases(From = "3.5", EveryPatch = true)]
+    public async Task Etcdutl_checks_and_recovers_data_directories_of_Go_etcd(string release)
     {
-        string go = Programs.Go(version, "etcd");
-        await using TestCluster cluster = await TestCluster.StartAsync([go, go]);
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd, go.Etcd]);
         ClusterMember[] members = [.. cluster.Members];
         for (int key = 0; key < Keys; key++)
         {
@@ -96,15 +94,16 @@ public sealed class LostQuorumTests
         string path = members[0].DataDirectory;
         Command check = await Command.RunAsync(Programs.Etcdutl, ["check", path]);
         Assert.True(check.ExitCode == 0, check.ToString());
-        Assert.Contains("etcd 3.6 starts on it, and sees these members.", check.Output, StringComparison.Ordinal);
+        int next = Math.Min(go.Version.Minor + 1, 7);
+        Assert.Contains($"etcd 3.{next} starts on it, and sees these members.", check.Output, StringComparison.Ordinal);
         Command later = await Command.RunAsync(Programs.Etcdutl, ["check", path, "--target-version=3.7"]);
-        Assert.Equal(1, later.ExitCode);
-        Assert.Contains("one minor version at a time", later.Output, StringComparison.Ordinal);
+        Assert.Equal(next < 7 ? 1 : 0, later.ExitCode);
+        Assert.Contains(next < 7 ? "one minor version at a time" : "etcd 3.7 starts", later.Output, StringComparison.Ordinal);
 
         // A two-member cluster needs both members for a quorum, so each data directory has every acknowledged write.
         Command applied = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
         Assert.Contains("No acknowledged write is lost", applied.Output, StringComparison.Ordinal);
-        await CheckAsync(go, members[0], path + ".new");
+        await CheckAsync(go.Etcd, members[0], path + ".new");
     }
 
     /// <summary>

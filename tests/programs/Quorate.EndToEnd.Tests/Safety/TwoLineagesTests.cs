@@ -96,10 +96,10 @@ public sealed class TwoLineagesTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
-    public async Task A_member_that_was_left_out_of_a_snapshot_restore_does_not_bring_back_the_old_data(string tool)
+    [GoReleases(From = "3.5")]
+    public async Task A_member_that_was_left_out_of_a_snapshot_restore_does_not_bring_back_the_old_data(string release)
     {
-        string restore = tool.Length == 0 ? Programs.Etcdutl : Programs.Go(tool, "etcdutl");
+        string restore = release.Length == 0 ? Programs.Etcdutl : GoEtcd.Of(release).SnapshotTool;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
         string snapshot = $"{cluster.Members[0].DataDirectory}.db";
@@ -197,11 +197,11 @@ public sealed class TwoLineagesTests
     /// This test restores a snapshot, runs etcd 3.5 on it, and then switches each member to Quorate. Quorate finds two oddities
     /// in the database: the members have no client URLs, and the restore has written a storage version newer than 3.5.
     /// </summary>
-    [Fact]
-    [Interop]
-    public async Task Restored_members_still_count_as_one_cluster_after_a_rolling_upgrade_from_etcd_3_5()
+    [Theory]
+    [GoReleases(From = "3.5", To = "3.5", EveryPatch = true)]
+    public async Task Restored_members_still_count_as_one_cluster_after_a_rolling_upgrade_from_etcd_3_5(string release)
     {
-        string go = Programs.Go("3.5", "etcd");
+        string go = GoEtcd.Of(release).Etcd;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         await RestoreAllAsync(Programs.Etcdutl, cluster);
         cluster.Members.ForEach(member => member.Executable = go);
@@ -227,11 +227,11 @@ public sealed class TwoLineagesTests
     /// A restore by etcdctl 3.4 leaves the members of the snapshot's original cluster in the database. They must not be mistaken
     /// for running members of the restored cluster.
     /// </summary>
-    [Fact]
-    [Interop]
-    public async Task A_cluster_starts_from_a_snapshot_restored_by_etcdctl_3_4()
+    [Theory]
+    [GoReleases(FullSizeOnly = "3.5")]
+    public async Task A_cluster_starts_from_a_snapshot_restored_by_Go_etcd(string release)
     {
-        string restore = Programs.Go("3.4", "etcdctl");
+        string restore = GoEtcd.Of(release).SnapshotTool;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
         await RestoreAllAsync(restore, cluster);
 

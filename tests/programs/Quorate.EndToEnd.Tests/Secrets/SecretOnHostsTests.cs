@@ -46,10 +46,10 @@ public sealed class SecretOnHostsTests
         }
     }
 
-    /// <summary>The cluster has to stay at version 3.5 for the Go member. A variable leaves the commands as they are.</summary>
+    /// <summary>The cluster has to stay at the version of the Go member. A variable leaves the commands as they are.</summary>
     private static string[] Shell(string line) =>
     [
-        "sh", "-ec", $"export ETCD_COMPAT_VERSION=3.5 PATH=\"$0:$1:$PATH\"; exec {line}",
+        "sh", "-ec", $"export ETCD_COMPAT_VERSION={GoEtcd.Newest.Minor} PATH=\"$0:$1:$PATH\"; exec {line}",
         Path.GetDirectoryName(Programs.Etcd)!, Path.GetDirectoryName(Programs.Etcdctl)!,
     ];
 
@@ -155,7 +155,7 @@ public sealed class SecretOnHostsTests
             $"member add go1 --peer-urls={BedCluster.PeerUrl(host)}", "endpoint health");
         RunningProgram member = host.Start(
         [
-            Programs.Go("3.5", "etcd"), "--name=go1", .. ManualShell.Block("securing.md", "Go etcd members", "flags").Split(),
+            GoEtcd.Newest.Etcd, "--name=go1", .. ManualShell.Block("securing.md", "Go etcd members", "flags").Split(),
             "--listen-peer-urls=https://0.0.0.0:2380", $"--initial-advertise-peer-urls={BedCluster.PeerUrl(host)}",
             "--listen-client-urls=https://0.0.0.0:2379", $"--advertise-client-urls={BedCluster.ClientUrl(host)}",
             $"--initial-cluster={peers},go1={BedCluster.PeerUrl(host)}", "--initial-cluster-state=existing",

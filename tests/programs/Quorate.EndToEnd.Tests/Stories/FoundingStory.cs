@@ -34,11 +34,9 @@ public sealed partial class FoundingStory
         await RunAsync(Host.Loopbacks(4), null, Programs.Etcdctl, null, null);
 
     [Theory]
-    [Interop]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_fourth_member_is_added_and_removed_with_the_etcdctl_of_Go_etcd(string version) =>
-        await RunAsync(Host.Loopbacks(4), null, Programs.Go(version, "etcdctl"), null, null);
+    [GoReleases]
+    public async Task A_fourth_member_is_added_and_removed_with_the_etcdctl_of_Go_etcd(string release) =>
+        await RunAsync(Host.Loopbacks(4), null, GoEtcd.Of(release).Etcdctl, null, null);
 
     private static async Task RunAsync(Host[] hosts, string? clientNamespace, string etcdctl, string[]? ids, string? clusterId)
     {
@@ -56,7 +54,7 @@ public sealed partial class FoundingStory
         var ctl = new Ctl(etcdctl, Ctl.EndpointsOf(three), clientNamespace);
         string table = await ctl.UntilAsync(output => HasStarted(output, 3), "--write-out=table", "member", "list");
         string[][] rows = Rows(table);
-        Assert.Contains("|        ID        | STATUS  |  NAME  |", table, StringComparison.Ordinal);
+        Assert.Contains("|        ID        | STATUS  |  NAME  |", GoEtcd.WithAsciiTables(table), StringComparison.Ordinal);
         Assert.Equal(["etcd01", "etcd02", "etcd03"], rows.Select(row => row[2]).Order());
         foreach (ClusterMember member in three)
         {
@@ -142,7 +140,7 @@ public sealed partial class FoundingStory
         && rows.All(row => row[1] == "started" && row[4].Length > 0);
 
     private static string[][] Rows(string table) =>
-        [.. table.Split('\n').Where(line => line.StartsWith('|')).Skip(1)
+        [.. GoEtcd.WithAsciiTables(table).Split('\n').Where(line => line.StartsWith('|')).Skip(1)
             .Select(line => line.Trim('|').Split('|').Select(cell => cell.Trim()).ToArray())];
 
     [GeneratedRegex("^Member +(?<id>[0-9a-f]+) added to cluster +(?<cluster>[0-9a-f]+)\n")]

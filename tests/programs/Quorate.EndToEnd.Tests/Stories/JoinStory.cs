@@ -50,12 +50,11 @@ public sealed partial class JoinStory : IAsyncDisposable
     }
 
     [Theory]
-    [Interop]
-    [InlineData("3.4")]
-    [InlineData("3.5")]
-    public async Task A_member_can_rejoin_a_Go_etcd_cluster_after_losing_its_disk(string version)
+    [GoReleases]
+    public async Task A_member_can_rejoin_a_Go_etcd_cluster_after_losing_its_disk(string release)
     {
-        string etcd = Programs.Go(version, "etcd");
+        var go = GoEtcd.Of(release);
+        string etcd = go.Etcd;
         await using TestCluster cluster = await TestCluster.StartAsync([etcd, etcd]);
         Ctl ctl = Ctl.To(cluster.Members[0]);
         await ctl.RunAsync("put", "key", "value");
@@ -67,7 +66,7 @@ public sealed partial class JoinStory : IAsyncDisposable
             await member.PrintedAsync(Voter);
             var own = new Ctl(Programs.Etcdctl, host.ClientUrl);
             Assert.Contains("value", await own.RunAsync("get", "key"));
-            Assert.Contains($", {version}.", await own.RunAsync("endpoint", "status"));
+            Assert.Contains($", {go.Minor}.", await own.RunAsync("endpoint", "status"));
             string[] lines = (await own.RunAsync("member", "list")).Split('\n', StringSplitOptions.RemoveEmptyEntries);
             Assert.Equal(3, lines.Length);
             listed.Add(lines.Single(line => line.Contains(", started, new, ", StringComparison.Ordinal)));

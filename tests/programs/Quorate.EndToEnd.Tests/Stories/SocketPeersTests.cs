@@ -24,10 +24,10 @@ public sealed class SocketPeersTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("next", Traits = [Needs.Key, Needs.Interop])]
-    public async Task Members_replicate_over_Unix_sockets_with_TLS(string version)
+    [GoReleases(From = "3.5")]
+    public async Task Members_replicate_over_Unix_sockets_with_TLS(string release)
     {
-        string other = version.Length == 0 ? Programs.Etcd : Programs.Go(version, "etcd");
+        string other = release.Length == 0 ? Programs.Etcd : GoEtcd.Of(release).Etcd;
         string folder = Directory.CreateTempSubdirectory("quorate-tls-").FullName;
         Host[] hosts = [.. Host.Loopbacks(2).Select(host => host with { PeerSocket = host.Address, SocketScheme = "unixs" })];
         try
@@ -43,7 +43,7 @@ public sealed class SocketPeersTests
                 // connection has no IP address.
                 member.ExtraArguments.AddRange([$"--peer-cert-file={folder}/{member.Name}.crt", "--peer-client-cert-auth",
                     $"--peer-key-file={folder}/{member.Name}.key", $"--peer-trusted-ca-file={authority.CaFile}",
-                    $"--experimental-peer-skip-client-san-verification={program != Programs.Etcd}"]);
+                    .. program == Programs.Etcd ? [] : (string[])[GoEtcd.Of(release).SkipPeerSanFlag]]);
                 cluster.Members.Add(member);
             }
 
