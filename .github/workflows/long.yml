@@ -35,6 +35,7 @@ jobs:
           - chaos
           - differential
           - mixed-apply
+          - official-etcd
           - system-calls
           - kubernetes
           - full-size

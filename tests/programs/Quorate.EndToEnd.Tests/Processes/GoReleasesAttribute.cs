@@ -38,7 +38,7 @@ internal sealed class GoReleasesAttribute(params object[] values) : DataAttribut
 
         // Without any Go etcd the row runs and fails, so that a wrong QUORATE_GO_ETCD cannot pass for a success.
         TheoryDataRow row = Row("none");
-        row.Skip = GoEtcd.All.Count == 0 ? null : $"the test applies only to etcd {From} to {To ?? "the newest"}";
+        row.Skip = GoEtcd.All.Count == 0 ? null : $"no release of etcd from {From} up to {To ?? "the newest"} is installed";
         return new([row]);
     }
 
