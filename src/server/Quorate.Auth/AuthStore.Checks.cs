@@ -21,7 +21,7 @@ public sealed partial class AuthStore
     /// <summary>Throws an error if the caller's token is older than the last change of users or roles.</summary>
     private void CheckAge(AuthInfo? caller)
     {
-        if (caller is not null && View is { IsEnabled: true, Revision: ulong revision } && caller.Revision < revision)
+        if (caller is not null && View is { IsEnabled: true } view && caller.Revision < view.Revision && !view.Upholds(caller))
         {
             throw EtcdErrors.AuthOldRevision;
         }
@@ -76,6 +76,16 @@ public sealed partial class AuthStore
         if (IsEnabled && caller is null)
         {
             throw EtcdErrors.UserNameEmpty;
+        }
+    }
+
+    /// <summary>Checks that the caller is an existing user, and that its token is current.</summary>
+    internal void CheckUser(AuthInfo? caller)
+    {
+        CheckAge(caller);
+        if (View is { IsEnabled: true } view && !view.Users.ContainsKey(caller?.Username ?? ""))
+        {
+            throw caller is { Username.Length: > 0 } ? EtcdErrors.PermissionDenied : EtcdErrors.UserNameEmpty;
         }
     }
 
@@ -280,7 +290,7 @@ public sealed partial class AuthStore
 
         if (caller.Revision < view.Revision)
         {
-            throw EtcdErrors.AuthOldRevision;
+            view = view.Upholds(caller) ? caller.Basis! : throw EtcdErrors.AuthOldRevision;
         }
 
         if (!view.Users.ContainsKey(caller.Username))

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
+using Quorate.Auth.Tokens;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
@@ -111,10 +112,23 @@ public sealed partial class AuthStore
     }
 
     /// <summary>Returns the user of a token. Throws an error if the token is unknown.</summary>
-    public AuthInfo Resolve(string token) => _tokens.Resolve(token, Revision) ?? throw EtcdErrors.InvalidAuthToken;
+    public AuthInfo Resolve(string token)
+    {
+        // A token is deleted before the view that revokes it is published. So if it is found, it is valid in this view.
+        AuthView view = View;
+        (string user, ulong revision) = _tokens.Resolve(token, view.Revision) ?? throw EtcdErrors.InvalidAuthToken;
+        return _tokens is SimpleTokens ? view.Identify(user) : new AuthInfo(user, revision);
+    }
+
+    /// <summary>Returns the user that a verified certificate names.</summary>
+    internal AuthInfo ResolveCertified(string name) => View.Identify(name);
+
+    /// <summary>Returns a caller with the current revision; null if it may have lost its token or any right.</summary>
+    internal AuthInfo? Renew(AuthInfo? caller) =>
+        caller is not null && View is var view && view.Upholds(caller) ? view.Identify(caller.Username) : null;
 
     /// <summary>Returns the name of a token's user; null if the token is unknown, or auth is off.</summary>
-    public string? UserOfToken(string token) => IsEnabled ? _tokens.Resolve(token, Revision)?.Username : null;
+    public string? UserOfToken(string token) => IsEnabled ? _tokens.Resolve(token, Revision)?.User : null;
 
     /// <summary>Returns the log index that must be applied before this member can know a token; 0 for none.</summary>
     public ulong IndexOfToken(string token) => _tokens.IndexOf(token);

@@ -90,7 +90,7 @@ public sealed partial class AuthStore
         {
             _backend.Put(Buckets.Auth, s_enabledKey, [0]);
             _tokens.ForgetAll();
-            Change(view with { IsEnabled = false });
+            Change(view with { IsEnabled = false, DisabledAt = view.Revision + 1 });
         }
 
         return new AuthDisableResponse();
@@ -373,7 +373,7 @@ public sealed partial class AuthStore
         _backend.Put(Buckets.Auth, s_revisionKey, MetaKeys.Encode(revision));
 
         // Create a new object: a copy made by "with" would keep the permissions cached for the old data.
-        Set(new AuthView(view.IsEnabled, revision, view.Users, view.Roles));
+        Set(new AuthView(view.IsEnabled, revision, view.Users, view.Roles) { DisabledAt = view.DisabledAt });
     }
 
     private void Set(AuthView view)

@@ -13,6 +13,9 @@ public sealed record AuthView(
 
     private readonly ConcurrentDictionary<string, RangePermissions> _permissions = new();
 
+    /// <summary>The revision at which auth was last disabled, which revokes all tokens; 0 if none is known.</summary>
+    internal ulong DisabledAt { get; init; }
+
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
 
     /// <summary>Returns the number of permissions in all roles of a user; 0 for an unknown user.</summary>
@@ -24,4 +27,28 @@ public sealed record AuthView(
         new RangePermissions(Users.TryGetValue(name, out User? found)
             ? found.Roles.Where(Roles.ContainsKey).Select(role => Roles[role])
             : []));
+
+    internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };
+
+    /// <summary>
+    /// Whether a caller from an earlier view still has its password, and all its roles and permissions. Then every check that it
+    /// has passed still holds. Passwords are compared by reference, because setting even the same one revokes the user's tokens.
+    /// </summary>
+    internal bool Upholds(AuthInfo caller) => caller.Basis is { } basis && basis.Revision >= DisabledAt
+        && basis.Users.TryGetValue(caller.Username, out User? before) && Users.TryGetValue(caller.Username, out User? now)
+        && ReferenceEquals(before.Password, now.Password)
+        && before.Roles.All(role => now.Roles.Contains(role) && KeepsPermissions(basis, role));
+
+    /// <summary>
+    /// Whether a role has both this permission and another for the same range that allows more. A grant leaves that behind if an
+    /// earlier permission starts at the same key (spec 03 §6.2).
+    /// </summary>
+    internal bool HasWiderDuplicate(string role, Permission granted) => granted.PermType != Permission.Types.Type.Readwrite
+        && Roles.TryGetValue(role, out Role? found) && found.KeyPermission.Contains(granted)
+        && found.KeyPermission.Any(other => other.Key == granted.Key && other.RangeEnd == granted.RangeEnd
+            && other.PermType != granted.PermType && Enum.IsDefined(other.PermType));
+
+    private bool KeepsPermissions(AuthView basis, string role) => !basis.Roles.TryGetValue(role, out Role? before)
+        || (Roles.TryGetValue(role, out Role? now)
+            && (ReferenceEquals(before, now) || !before.KeyPermission.Except(now.KeyPermission).Any()));
 }

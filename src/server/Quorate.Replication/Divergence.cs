@@ -18,6 +18,9 @@ internal sealed class Divergence
     /// <summary>One sentence for each peer whose keys differ, while this member keeps serving.</summary>
     public IReadOnlyList<string> Warnings { get => _warnings; set => _warnings = value; }
 
+    /// <summary>What clients are told once <see cref="Reason"/> is set.</summary>
+    public EtcdException Error => new(EtcdErrors.MemberDiverged.Code, $"{EtcdErrors.MemberDiverged.Message}: {_reason}");
+
     public void StopServing(string reason)
     {
         _reason = reason;
@@ -28,10 +31,9 @@ internal sealed class Divergence
     /// <summary>Refuses a call if the member differs from a majority. The error's code lets clients try another member.</summary>
     public void ThrowIfFound()
     {
-        if (_reason is { } reason)
+        if (_reason is not null)
         {
-            EtcdException error = EtcdErrors.MemberDiverged;
-            throw new EtcdException(error.Code, $"{error.Message}: {reason}");
+            throw Error;
         }
     }
 }

@@ -10,7 +10,7 @@ internal interface ITokens
     string Assign(string user, string prefix, ulong index, ulong revision);
 
     /// <summary>Returns the user of a token; null if the token is not valid.</summary>
-    AuthInfo? Resolve(string token, ulong currentRevision);
+    (string User, ulong Revision)? Resolve(string token, ulong currentRevision);
 
     /// <summary>Returns the log index that must be applied before a token can be known; 0 for none.</summary>
     ulong IndexOf(string token);

@@ -65,7 +65,7 @@ internal sealed class JwtTokens : ITokens
         return $"{signed}.{Base64Url.EncodeToString(_keys.Sign(Encoding.ASCII.GetBytes(signed)))}";
     }
 
-    public AuthInfo? Resolve(string token, ulong currentRevision)
+    public (string User, ulong Revision)? Resolve(string token, ulong currentRevision)
     {
         if (!_verified.TryGetValue(token, out Claims? claims) && (claims = Verify(token)) is not null)
         {
@@ -109,7 +109,7 @@ internal sealed class JwtTokens : ITokens
             return header.RootElement.GetProperty("alg").GetString() != _method
                 || root.GetProperty("username").GetString() is not { } user
                 ? null
-                : new Claims(new AuthInfo(user, (ulong)root.GetProperty("revision").GetDouble()),
+                : new Claims((user, (ulong)root.GetProperty("revision").GetDouble()),
                     TimeOf(root, "nbf") ?? double.MinValue, TimeOf(root, "exp") ?? double.MaxValue);
         }
         catch (Exception error) when (error is FormatException or JsonException or KeyNotFoundException
@@ -144,5 +144,5 @@ internal sealed class JwtTokens : ITokens
         Durations.TryParse(text, out TimeSpan value) ? value : throw new AuthException("auth: invalid auth options");
 
     /// <summary>What a token says. The times are in seconds since 1970.</summary>
-    private sealed record Claims(AuthInfo Caller, double Start, double Expiry);
+    private sealed record Claims((string User, ulong Revision) Caller, double Start, double Expiry);
 }

@@ -9,7 +9,7 @@ internal sealed class NoTokens : ITokens
 
     public string Assign(string user, string prefix, ulong index, ulong revision) => throw EtcdErrors.AuthenticationFailed;
 
-    public AuthInfo? Resolve(string token, ulong currentRevision) => null;
+    public (string User, ulong Revision)? Resolve(string token, ulong currentRevision) => null;
 
     public ulong IndexOf(string token) => 0;
 

@@ -29,7 +29,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
         return token;
     }
 
-    public AuthInfo? Resolve(string token, ulong currentRevision)
+    public (string User, ulong Revision)? Resolve(string token, ulong currentRevision)
     {
         if (!_tokens.TryGetValue(token, out Entry? entry))
         {
@@ -44,7 +44,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
         }
 
         entry.LastUse = now;
-        return new AuthInfo(entry.User, currentRevision);
+        return (entry.User, currentRevision);
     }
 
     public ulong IndexOf(string token)

@@ -54,10 +54,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
     public bool IsCancelled => IsAborted || (timeout is not null && TimeLeft <= TimeSpan.Zero);
 
-    /// <summary>
-    /// Cancelled when the server drains the connection of a stream. A handler that outlives its requests must end then. Others
-    /// learn it from their next read.
-    /// </summary>
+    /// <summary>Replaces the call's token while it is set. It must be linked to the token that it replaces.</summary>
+    public CancellationToken TokenOverride { get; set; }
+
+    /// <summary>Cancelled when the server drains the call's HTTP/2 connection.</summary>
     public CancellationToken Stopping => StoppingSource.Token;
 
     public bool RespondsQuickly { get; set; }
@@ -76,8 +76,7 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Computed at each use, so that its distance from now stays right when the wall clock steps.</summary>
     protected sealed override DateTime DeadlineCore => timeout is null ? DateTime.MaxValue : DateTime.UtcNow + TimeLeft;
 
-    protected sealed override CancellationToken CancellationTokenCore =>
-        timeout is null ? Aborted : (Volatile.Read(ref _ended) ?? StartTimer()).Token;
+    protected sealed override CancellationToken CancellationTokenCore => TokenOverride.CanBeCanceled ? TokenOverride : OwnToken;
 
     protected sealed override Status StatusCore { get; set; }
 
@@ -86,6 +85,8 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     protected sealed override AuthContext AuthContextCore => new(null, []);
 
     private CancellationTokenSource StoppingSource => LazyInitializer.EnsureInitialized(ref _stopping, static () => new());
+
+    private CancellationToken OwnToken => timeout is null ? Aborted : (Volatile.Read(ref _ended) ?? StartTimer()).Token;
 
     private TimeSpan TimeLeft => timeout!.Value - Stopwatch.GetElapsedTime(Start);
 

@@ -37,14 +37,6 @@ internal abstract class GrpcMethod
         throw new NotSupportedException("there is one request only");
 
     /// <summary>
-    /// Called when the server shuts down. Ends calls that have no end of their own, so that their clients connect to another
-    /// member. Other calls may finish.
-    /// </summary>
-    public virtual void Shutdown(GrpcStreamBase stream)
-    {
-    }
-
-    /// <summary>
     /// Refuses a request that exceeds <see cref="MaxFrame"/>, according to its prefix or to the bytes that arrived.
     /// </summary>
     /// <param name="size">The size of the message without its prefix, in bytes.</param>

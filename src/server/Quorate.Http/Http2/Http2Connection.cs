@@ -398,7 +398,7 @@ internal sealed class Http2Connection
 
         foreach (Http2Stream stream in streams)
         {
-            stream.Head.GrpcMethod?.Shutdown(stream);
+            stream.Call?.NoteStopping();
         }
     }
 

@@ -12,9 +12,6 @@ internal abstract class CallObserver
     /// <summary>Whether calls last until the client or another call ends them, such as waiting for a lock.</summary>
     public virtual bool IsEndless => false;
 
-    /// <summary>The status with which streams end when the server shuts down; null if they may finish by themselves.</summary>
-    public virtual Status? StoppedStatus => null;
-
     /// <summary>Called when a call starts. An error status refuses the call.</summary>
     public virtual Status Started(GrpcCall call) => Status.DefaultSuccess;
 

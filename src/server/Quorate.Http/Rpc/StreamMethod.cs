@@ -49,15 +49,6 @@ internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageRead
     public override void EndRequests(GrpcStreamBase stream, bool isWhole) => ((RequestQueue<TRequest>)stream.State!).End(
         isWhole ? null : new RpcException(new Status(StatusCode.Internal, "unexpected EOF")));
 
-    public override void Shutdown(GrpcStreamBase stream)
-    {
-        if (Observer.StoppedStatus is { } status)
-        {
-            stream.Call?.NoteStopping();
-            (stream.State as RequestQueue<TRequest>)?.End(new RpcException(status));
-        }
-    }
-
     protected override void Refuse(GrpcStreamBase stream, Status error)
     {
         if (stream.State is RequestQueue<TRequest> requests)

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
@@ -188,7 +187,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
                 if (leader is null && _time.GetElapsedTime(started) >= _options.RequestTimeout)
                 {
-                    throw error as EtcdException ?? new EtcdException(StatusCode.Unknown, error.Message);
+                    throw error as EtcdException ?? EtcdErrors.TimedOut;
                 }
             }
 

@@ -47,8 +47,8 @@ public sealed class EtcdApi
     }
 
     /// <summary>Whether calls are running whose clients still wait for a response, or receive one and make progress.</summary>
-    internal bool HasWork => _services.Contenders.HasWork
-        || _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
+    internal bool HasWork =>
+        _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
 
     /// <summary>Adds the configuration that a listener's web server needs.</summary>
     public void AddTo(IServiceCollection services) =>
@@ -86,11 +86,11 @@ public sealed class EtcdApi
     [EditorBrowsable(EditorBrowsableState.Never)]
     public void Complete() => PrepareGateway();
 
-    /// <summary>Reports that the server is stopping to the clients that watch its health or wait for a lock.</summary>
+    /// <summary>Reports to clients that watch the server's health that it is stopping, and ends endless calls.</summary>
     internal void Leave()
     {
         _services.Health.Close();
-        _services.Contenders.Stop();
+        _context.NoteStopping();
     }
 
     /// <summary>Handles the HTTP/2 connections of an endpoint that serves gRPC. The web server handles all others.</summary>

@@ -9,6 +9,9 @@ internal enum Right
     /// <summary>The request needs the token of any user.</summary>
     Login,
 
+    /// <summary>The request needs a token that is not revoked or outdated.</summary>
+    User,
+
     /// <summary>The user needs permission for the keys in the request.</summary>
     Keys,
 

@@ -2,11 +2,12 @@ using System.Text;
 using Google.Protobuf;
 using Quorate.EndToEnd.Tests.Differential;
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>
-/// Calls every gRPC method and gateway path as every kind of user, and compares with Go etcd if it is installed.
+/// Calls every method on every route as every kind of user, and compares with Go etcd if it is installed.
 /// </summary>
 [Long]
 public sealed class RightsMatrixTests(ITestOutputHelper output)
@@ -14,12 +15,17 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     private const string EmptyUser = "etcdserver: user name is empty";
     private const string Denied = "etcdserver: permission denied";
     private const string Invalid = "etcdserver: invalid auth token";
+    private const string Unknown = "etcdserver: user name not found";
     private const string Old = "etcdserver: revision of auth store is old";
 
     /// <summary>
     /// Users with write permission come last, because their writes would change the responses that the other users get.
     /// </summary>
-    private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "keys", "root"];
+    private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "oldKeys", "reused", "keys", "root"];
+
+    [Fact]
+    public void Every_method_has_a_row() =>
+        Assert.Equal(RpcMethod.All.Keys.Order(), Calls().Select(call => $"/{call.Row.Method}").Distinct().Order());
 
     [Theory]
     [InlineData(false)]
@@ -28,9 +34,23 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     {
         using var secret = new SecretFile();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], Flags(hasWebTokens, secret));
-        using var side = new RightsSide(cluster.Members[0]);
+        using var side = new RightsSide(cluster.Members[0]) { UsesWebSockets = true };
         await side.EnableAsync();
         var wrong = new StringBuilder();
+        foreach ((string path, string? body, Right right) in RightsTable.ConsoleRows)
+        {
+            foreach (string caller in s_callers)
+            {
+                string answer = await side.AskConsoleAsync(caller, path, body);
+                bool isRefused = ((string[])[EmptyUser, Denied, Invalid, Old, Unknown, "Unauthorized", "log in again"])
+                    .Any(text => answer.Contains(text, StringComparison.Ordinal));
+                if (isRefused != (right != Right.None && ExpectedError(caller, path, right, hasWebTokens).Length > 0))
+                {
+                    wrong.Append($"\n{caller}: {path}: {answer}");
+                }
+            }
+        }
+
         foreach ((string caller, (string method, IMessage request, Right right)) in Calls())
         {
             string answer = await side.AskAsync(caller, method, request),
@@ -64,7 +84,7 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
         foreach ((string caller, (string method, IMessage request, Right right)) in Calls())
         {
             // Skip one case: Go etcd lets an administrator disable auth with a JWT from an old auth revision.
-            if (!hasWebTokens || (caller, method) != ("old", RightsTable.Last.Method))
+            if (RightsTable.IsOfEtcd(method) && (!hasWebTokens || (caller, method) != ("old", RightsTable.Last.Method)))
             {
                 Task<string> ourAnswer = our.AskAsync(caller, method, request),
                     theirAnswer = their.AskAsync(caller, method, request);
@@ -108,14 +128,17 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     private static string ExpectedError(string caller, string method, Right right, bool hasWebTokens) => (caller, right) switch
     {
         _ when method.EndsWith("/Authenticate", StringComparison.Ordinal) => "",
+        _ when method.StartsWith("grpc.health.", StringComparison.Ordinal) => "",
+        ("oldKeys" or "reused", Right.Root) when hasWebTokens => Denied,
+        ("oldKeys" or "reused", _) => ExpectedError("old", method, right, hasWebTokens),
         ("deleted" or "old", _) when !hasWebTokens => Invalid,
         ("deleted" or "old", Right.None) when method.EndsWith("/Txn", StringComparison.Ordinal) => Old,
         (_, Right.None) => "",
         ("nobody", _) => EmptyUser,
         ("root", _) or (_, Right.Login) => "",
-        ("old", _) or ("deleted", Right.Keys) => Old,
-        ("deleted", Right.Root) => "etcdserver: user name not found",
-        ("keys", Right.Keys) => "",
+        ("old", _) or ("deleted", Right.Keys or Right.User) => Old,
+        ("deleted", Right.Root) => Unknown,
+        ("keys", Right.Keys) or (_, Right.User) => "",
         _ => Denied,
     };
 

@@ -1,3 +1,5 @@
+using System.Net.WebSockets;
+using System.Text;
 using System.Text.Json;
 using Google.Protobuf;
 using Grpc.Core;
@@ -8,7 +10,7 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
-/// <summary>A server with auth enabled, and the tokens of its test users.</summary>
+/// <summary>Calls any method of a server, and keeps the tokens of its test users.</summary>
 internal sealed class RightsSide : IDisposable
 {
     private static readonly JsonFormatter s_formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
@@ -27,6 +29,9 @@ internal sealed class RightsSide : IDisposable
         _calls = new Connection(member);
     }
 
+    /// <summary>Whether each path of the gateway is also called over a WebSocket.</summary>
+    public bool UsesWebSockets { get; init; }
+
     public void Dispose()
     {
         _calls.Dispose();
@@ -36,7 +41,8 @@ internal sealed class RightsSide : IDisposable
 
     /// <summary>
     /// Creates the users and enables auth. Besides root, there is a user with permission for the keys from k to l, one
-    /// without a role, one that is deleted after logging in, and one whose password changes after logging in.
+    /// without a role, one that is deleted after logging in, an administrator and an ordinary user whose passwords change after
+    /// logging in, and one whose name is then given to a new user.
     /// </summary>
     public async Task EnableAsync()
     {
@@ -49,7 +55,7 @@ internal sealed class RightsSide : IDisposable
         await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "keys" });
         await _calls.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "keys", Perm = range });
         foreach ((string user, string? role) in ((string, string?)[])[("root", "root"), ("keys", "keys"), ("none", null),
-            ("deleted", "root"), ("old", "root")])
+            ("deleted", "root"), ("old", "root"), ("oldKeys", "keys"), ("reused", "keys")])
         {
             await _calls.Auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p", Options = new() });
             if (role is not null)
@@ -63,6 +69,16 @@ internal sealed class RightsSide : IDisposable
         await _calls.Auth.AuthEnableAsync(new AuthEnableRequest());
         await LogInAsync("deleted");
         await LogInAsync("old");
+        await LogInAsync("oldKeys");
+        await LogInAsync("reused");
+        await LogInAsync("root");
+        await _calls.Auth.UserChangePasswordAsync(new() { Name = "oldKeys", Password = "q" }, As("root"));
+        await LogInAsync("root");
+        await _calls.Auth.UserDeleteAsync(new() { Name = "reused" }, As("root"));
+        await LogInAsync("root");
+        await _calls.Auth.UserAddAsync(new() { Name = "reused", Password = "q", Options = new() }, As("root"));
+        await LogInAsync("root");
+        await _calls.Auth.UserGrantRoleAsync(new() { User = "reused", Role = "keys" }, As("root"));
         await LogInAsync("root");
         await _calls.Auth.UserDeleteAsync(new AuthUserDeleteRequest { Name = "deleted" }, As("root"));
         await LogInAsync("root");
@@ -78,31 +94,55 @@ internal sealed class RightsSide : IDisposable
     /// </summary>
     public async Task<string> AskAsync(string caller, string method, IMessage request)
     {
-        string answer = await CallAsync(caller, method, request);
+        string answer = await CallAsync(As(caller), method, request);
         foreach (string path in RpcMethod.All.GetValueOrDefault($"/{method}")?.Paths ?? [])
         {
             string other = await PostAsync(caller, path, request);
             answer = other == answer ? answer : $"{answer}; {path}: {other}";
+            if (UsesWebSockets && await SendAsync(caller, path, request) is var third && third != other)
+            {
+                answer = $"{answer}; WebSocket {path}: {third}";
+            }
         }
 
         return answer;
     }
 
-    private async Task<string> CallAsync(string caller, string method, IMessage request)
+    /// <summary>Calls a route of the console. Returns "ok", the error, or the HTTP status of a failure.</summary>
+    public async Task<string> AskConsoleAsync(string caller, string path, string? body)
+    {
+        ulong id = (await _calls.Maintenance.StatusAsync(new(), As("root"))).Header.MemberId;
+        using var message = new HttpRequestMessage(body is null ? HttpMethod.Get : HttpMethod.Post, $"/quorate/{path}");
+        message.Content = body is null ? null : new StringContent(body.Replace("{id}", $"{id}", StringComparison.Ordinal));
+        message.Headers.TryAddWithoutValidation("Authorization", _tokens.GetValueOrDefault(caller));
+        using HttpResponseMessage response = await _http.SendAsync(message);
+        string last = (await response.Content.ReadAsStringAsync()).TrimEnd().Split('\n')[^1];
+        return response.IsSuccessStatusCode ? OutcomeOf(last) : $"{response.StatusCode}";
+    }
+
+    /// <summary>Sends a request over gRPC alone, and waits for the first response.</summary>
+    /// <param name="responded">If it is given, it is called at each response, and the call is followed to its end.</param>
+    public async Task<string> CallAsync(Grpc.Core.Metadata headers, string method, IMessage request, Action? responded = null)
     {
         string[] names = method.Split('/');
         var kind = new Method<byte[], byte[]>(MethodType.DuplexStreaming, names[0], names[1], s_bytes, s_bytes);
         using AsyncDuplexStreamingCall<byte[], byte[]> call = _channel.CreateCallInvoker().AsyncDuplexStreamingCall(kind, null,
-            new CallOptions(As(caller), Connection.Within(20)));
+            new CallOptions(headers, Connection.Within(60)));
         try
         {
-            await call.RequestStream.WriteAsync(request.ToByteArray());
-            if (request is not WatchRequest)
+            // A refusal can overtake the request. Only the responses then have the true status.
+            await call.RequestStream.WriteAsync(request.ToByteArray()).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (request is not (WatchRequest or LeaseKeepAliveRequest))
             {
                 await call.RequestStream.CompleteAsync();
             }
 
             bool isAnswered = await call.ResponseStream.MoveNext(CancellationToken.None);
+            for (; isAnswered && responded is not null; isAnswered = await call.ResponseStream.MoveNext(CancellationToken.None))
+            {
+                responded();
+            }
+
             return isAnswered && request is WatchRequest && WatchResponse.Parser.ParseFrom(
                 call.ResponseStream.Current) is { Canceled: true } refusal
                 ? refusal.CancelReason
@@ -126,7 +166,23 @@ internal sealed class RightsSide : IDisposable
 
         using HttpResponseMessage response = await _http.SendAsync(message, HttpCompletionOption.ResponseHeadersRead);
         using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
-        string text = await reader.ReadLineAsync() ?? "{}";
+        return OutcomeOf(await reader.ReadLineAsync() ?? "{}");
+    }
+
+    private async Task<string> SendAsync(string caller, string path, IMessage request)
+    {
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var socket = new ClientWebSocket();
+        string[] protocols = _tokens.TryGetValue(caller, out string? token) ? ["Bearer", token] : [];
+        Array.ForEach(protocols, socket.Options.AddSubProtocol);
+        await socket.ConnectAsync(new Uri($"ws://{_http.BaseAddress!.Authority}{path}"), limit.Token);
+        await socket.SendAsync(Encoding.UTF8.GetBytes(s_formatter.Format(request)), WebSocketMessageType.Text, true, limit.Token);
+        using var reader = new StreamReader(WebSocketStream.CreateReadableMessageStream(socket));
+        return OutcomeOf(await reader.ReadToEndAsync(limit.Token));
+    }
+
+    private static string OutcomeOf(string text)
+    {
         using JsonDocument document = JsonDocument.Parse(text);
         JsonElement body = document.RootElement;
         if (body.TryGetProperty("error", out JsonElement error) && error.ValueKind == JsonValueKind.Object)

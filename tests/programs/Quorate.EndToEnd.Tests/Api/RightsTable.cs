@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Google.Protobuf.WellKnownTypes;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Elections;
@@ -85,5 +86,41 @@ internal static class RightsTable
         ("v3electionpb.Election/Leader", new LeaderRequest { Name = s_key }, Right.Keys),
         ("v3electionpb.Election/Observe", new LeaderRequest { Name = ByteString.CopyFromUtf8("kk") }, Right.Keys),
         ("v3electionpb.Election/Resign", new ResignRequest { Leader = s_leader }, Right.Keys),
+        ("grpc.health.v1.Health/Check", new Empty(), Right.None),
+        ("grpc.health.v1.Health/List", new Empty(), Right.None),
+        ("grpc.health.v1.Health/Watch", new Empty(), Right.None),
+        ("quoratepb.Calls/CallList", new Empty(), Right.User),
+        ("quoratepb.Calls/CallLoad", new Empty(), Right.User),
+        ("quoratepb.Calls/LockList", new Empty(), Right.User),
+        ("quoratepb.Space/SpaceUsage", new Empty(), Right.Keys),
+        ("quoratepb.Limits/LimitSet", new Empty(), Right.Root),
+        ("quoratepb.Limits/LimitDelete", new Empty(), Right.Root),
+        ("quoratepb.Limits/LimitList", new Empty(), Right.User),
+        ("quoratepb.Contacts/ContactList", new Empty(), Right.Login),
+        ("quoratepb.Contacts/SpareOffer", new Empty(), Right.Root),
     ];
+
+    /// <summary>The console's routes below /quorate/. Those without a body are read with GET. "aw==" is the key "k".</summary>
+    public static IReadOnlyList<(string Path, string? Body, Right Right)> ConsoleRows { get; } =
+    [
+        ("load", null, Right.User),
+        ("revisions", null, Right.User),
+        ("verdict", null, Right.User),
+        ("console/session", "{}", Right.None),
+        ("console/sizes", """{"prefix":"aw==","separator":"/"}""", Right.Keys),
+        ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.Root),
+        ("console/members", "{}", Right.Login),
+        ("console/members/join", """{"name":"new"}""", Right.Login),
+        ("console/members/add", """{"name":"new","peerUrl":"http://127.0.0.1:9","isLearner":true}""", Right.Root),
+        ("console/members/replace", """{"member":"77"}""", Right.Root),
+        ("console/top", """{"sort":"calls","seconds":"60","limit":"1"}""", Right.User),
+        ("console/calls", """{"kind":"all","limit":"1"}""", Right.User),
+        ("console/export", """{"prefix":"aw=="}""", Right.Keys),
+        ("console/undo/plan", """{"prefix":"aw==","revision":"1","until":"0"}""", Right.Keys),
+        ("console/undo/write", """{"prefix":"aw==","steps":[]}""", Right.Keys),
+    ];
+
+    /// <summary>Whether etcd has a method. Whether it has Health/List depends on its gRPC library.</summary>
+    public static bool IsOfEtcd(string method) =>
+        !method.StartsWith("quoratepb.", StringComparison.Ordinal) && method != "grpc.health.v1.Health/List";
 }

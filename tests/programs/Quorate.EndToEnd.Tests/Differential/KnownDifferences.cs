@@ -22,7 +22,11 @@ internal static partial class KnownDifferences
 
     public static bool AreEqual(Step step, string ours, string theirs) =>
         ours == theirs || IsOtherFaultOfTxn(step, ours, theirs) || IsBesideCompaction(step, ours, theirs)
-        || LacksLeases(step, ours, theirs);
+        || LacksLeases(step, ours, theirs) || (ReportsKeptRight(ours) && !theirs.StartsWith("error", StringComparison.Ordinal));
+
+    /// <summary>Whether a grant was applied, but has not lowered a permission. etcd reports success (spec 03 §6.2).</summary>
+    public static bool ReportsKeptRight(string answer) =>
+        answer.StartsWith("error 9 etcdserver: the permission was added, but", StringComparison.Ordinal);
 
     /// <summary>
     /// Whether the only difference is that the response from Go etcd lacks lease IDs. etcd 3.7 omits them if keys_only is set

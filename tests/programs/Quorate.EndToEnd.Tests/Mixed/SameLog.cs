@@ -108,7 +108,7 @@ internal sealed partial class SameLog(GoEtcd go, ITestOutputHelper output)
             _recent.Dequeue();
         }
 
-        bool isRefused = answer.StartsWith("error", StringComparison.Ordinal);
+        bool isRefused = answer.StartsWith("error", StringComparison.Ordinal) && !KnownDifferences.ReportsKeptRight(answer);
         if (!isRefused && isOfAuth)
         {
             if (kind is nameof(AuthEnableRequest) or nameof(AuthDisableRequest))

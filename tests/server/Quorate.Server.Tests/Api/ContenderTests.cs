@@ -143,19 +143,6 @@ public sealed class ContenderTests : IDisposable
     }
 
     [Theory]
-    [MemberData(nameof(BothServices))]
-    public async Task A_stopping_member_removes_the_key_before_the_call_fails(bool isCampaign)
-    {
-        Task<long> call = await QueueAsync(_one, isCampaign);
-
-        _one.Contenders.Stop();
-        Assert.True(_one.Contenders.HasWork);
-
-        await AssertFailsAsync(call, EtcdErrorKind.ServerStopped);
-        Assert.Equal((null, false), (ReadKey(), _one.Contenders.HasWork));
-    }
-
-    [Theory]
     [InlineData(false, "first a b second c third")]
     [InlineData(true, "first third")]
     public async Task A_slow_observer_gets_every_leader_and_proclamation_that_is_not_compacted(bool compacts, string expected)
@@ -245,12 +232,11 @@ public sealed class ContenderTests : IDisposable
         public Follower(VirtualMember machine)
         {
             var services = new ServiceContext(machine.Running, new ApiOptions());
-            (Machine, Locks, Elections) = (machine, new(services, Contenders), new(services, Contenders));
+            var contenders = new ContenderTable();
+            (Machine, Locks, Elections) = (machine, new(services, contenders), new(services, contenders));
         }
 
         public VirtualMember Machine { get; }
-
-        public ContenderTable Contenders { get; } = new();
 
         public LockService Locks { get; }
 

@@ -57,7 +57,6 @@ public sealed class DivergedMemberTests
         await renewals.ResponseStream.MoveNext();
 
         server.Member.Divergence.StopServing(Reason);
-        await renewals.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = 1 });
 
         Assert.Equal(s_refusal, await FailureAsync(() => watch.ResponseStream.MoveNext()));
         Assert.Equal(s_refusal, await FailureAsync(() => waiter.ResponseAsync));

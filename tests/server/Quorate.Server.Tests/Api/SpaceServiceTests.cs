@@ -32,6 +32,8 @@ public sealed class SpaceServiceTests
             MemberID = server.Member.Id,
             Alarm = AlarmType.Nospace,
         });
+        Assert.Equal((3, "etcdserver: depth must be between 0 and 64"),
+            Failure(() => space.SpaceUsage(new SpaceRequest { Depth = -1 })));
         auth.AuthEnable(new AuthEnableRequest());
 
         Assert.Equal(("/b/11 /a/1 /a/2 /b/1 /w/1 /z/1 /a0", 7 * 68, false), Measure("root", ""));
@@ -40,8 +42,6 @@ public sealed class SpaceServiceTests
         Assert.Equal(("/a/2", 68, false), Measure("a", "/a/2"));
         Assert.Equal((7, "etcdserver: permission denied"), Failure(() => Measure("a", "/w/")));
         Assert.Equal((3, "etcdserver: user name is empty"), Failure(() => space.SpaceUsage(new SpaceRequest())));
-        Assert.Equal((3, "etcdserver: depth must be between 0 and 64"),
-            Failure(() => space.SpaceUsage(new SpaceRequest { Depth = -1 })));
 
         void Grant(string key, string end, Permission.Types.Type type) => auth.RoleGrantPermission(new()
         {

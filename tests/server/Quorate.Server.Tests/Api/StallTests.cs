@@ -140,8 +140,7 @@ public sealed class StallTests
         var refusal = new EtcdException(StatusCode.Unavailable, "etcdserver: no leader") { Advice = EtcdErrors.SpaceWaitText };
         Assert.Equal((14, text), Calls.Failure(() => throw ErrorTranslation.Translate(refusal, call)));
 
-        Marshaller<string> messages = Marshallers.StringMarshaller;
-        var locking = new Method<string, string>(MethodType.Unary, "v3lockpb.Lock", "Lock", messages, messages);
+        RpcMethod locking = RpcMethod.All["/v3lockpb.Lock/Lock"];
         Assert.Equal((14, text), Calls.Failure(() => throw ErrorTranslation.Translate(locking, refusal, call)));
     }
 

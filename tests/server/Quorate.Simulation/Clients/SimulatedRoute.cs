@@ -6,6 +6,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Locking;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Replication;
@@ -26,16 +27,17 @@ internal sealed class SimulatedRoute : IRoute
     private readonly IMember _member;
     private readonly Caller _caller;
     private readonly Account _account;
-    private readonly ContenderTable _contenders = new();
+    private readonly ServiceContext _services;
     private readonly LockService _locks;
     private readonly ElectionService _elections;
 
     public SimulatedRoute(ClusterOfMachines cluster, Machine machine, CoordinationHistory history)
     {
         (_cluster, _machine, _history, _incarnation, _member) = (cluster, machine, history, machine.Incarnation, machine.Member!);
-        var services = new ServiceContext(_member, new ApiOptions { ClientCertAuth = true, ReadLockWatch = PollAsync });
-        (_locks, _elections) = (new(services, _contenders), new(services, _contenders));
-        (_caller, _account) = (new Caller(cluster, cluster.Random), services.Accounts.Create());
+        _services = new ServiceContext(_member, new ApiOptions { ClientCertAuth = true, ReadLockWatch = PollAsync });
+        var contenders = new ContenderTable();
+        (_locks, _elections) = (new(_services, contenders), new(_services, contenders));
+        (_caller, _account) = (new Caller(cluster, cluster.Random), _services.Accounts.Create());
         Name = $"{machine.Name} ({_member.Id:x}, incarnation {_incarnation})";
         machine.Drain = DrainAsync;
     }
@@ -62,7 +64,7 @@ internal sealed class SimulatedRoute : IRoute
         using var call = new SimulatedCall(_account, cancellation);
         TimeSpan? interrupted = null;
         using CancellationTokenRegistration byClient = cancellation.Register(() => interrupted ??= _cluster.Scheduler.Now),
-            byMember = _contenders.Stopping.Register(() => interrupted ??= _cluster.Scheduler.Now);
+            byMember = _services.Stopping.Register(() => interrupted ??= _cluster.Scheduler.Now);
         try
         {
             // The request takes a moment to arrive, so that it never runs inside another call's completion.
@@ -81,7 +83,7 @@ internal sealed class SimulatedRoute : IRoute
             // A removal that fails takes the whole request timeout, unless the member has stopped or a disk is full.
             throw new CallFailedException(error)
             {
-                CouldCleanUp = error is OperationCanceledException or EtcdException { Kind: EtcdErrorKind.ServerStopped }
+                CouldCleanUp = error is RpcException { Status.Detail: "context canceled" or "etcdserver: server stopped" }
                     && _cluster.Scheduler.Now - interrupted < _member.Options.RequestTimeout / 2
                     && IsOpen && !((Server.Replication.Member)_member).Ending.IsCancellationRequested
                     && !_cluster.Settings.Faults.Contains(FaultKind.FullDisk),
@@ -91,9 +93,10 @@ internal sealed class SimulatedRoute : IRoute
 
     private async Task<IMessage> HandleAsync(IMessage request, ServerCallContext call) => request switch
     {
-        LockRequest locking => await _locks.Lock(locking, call),
+        LockRequest locking => await new CallRules("/v3lockpb.Lock/Lock", _services).RunAsync(_locks.Lock, locking, call),
         UnlockRequest unlocking => await _locks.Unlock(unlocking, call),
-        CampaignRequest campaign => await _elections.Campaign(campaign, call),
+        CampaignRequest campaign =>
+            await new CallRules("/v3electionpb.Election/Campaign", _services).RunAsync(_elections.Campaign, campaign, call),
         ProclaimRequest proclamation => await _elections.Proclaim(proclamation, call),
         ResignRequest resignation => await _elections.Resign(resignation, call),
         LeaseKeepAliveRequest renewal => new LeaseKeepAliveResponse { TTL = await _member.RenewLeaseAsync(renewal.ID, default) },
@@ -152,9 +155,9 @@ internal sealed class SimulatedRoute : IRoute
     /// <summary>Does what a server does for its waiting calls before it stops its member.</summary>
     private async Task DrainAsync()
     {
-        _contenders.Stop();
+        _services.NoteStopping();
         TimeSpan end = _cluster.Scheduler.Now + _member.Options.RequestTimeout;
-        while (IsOpen && _contenders.HasWork && _cluster.Scheduler.Now < end && !_cluster.IsEnding)
+        while (IsOpen && _services.EndlessCalls > 0 && _cluster.Scheduler.Now < end && !_cluster.IsEnding)
         {
             await _caller.Sleep(s_pollInterval);
         }

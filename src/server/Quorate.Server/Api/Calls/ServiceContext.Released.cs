@@ -19,6 +19,19 @@ public sealed partial class ServiceContext
 
     public static Exception Translate(Exception error, ServerCallContext call) => ErrorTranslation.Translate(error, call);
 
+    /// <summary>Checks what applies to every call (spec 02 §12).</summary>
+    /// <param name="learnerMay">Whether learners also serve this call.</param>
+    public void CheckCall(ServerCallContext call, bool learnerMay = false) =>
+        new CallRules(learnerMay ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", this).CheckMember(null, call);
+
+    public async ValueTask CheckCallerAsync(ServerCallContext call)
+    {
+        if (member.Auth.IsEnabled)
+        {
+            member.Auth.CheckCaller(await CallerAsync(call).ConfigureAwait(false));
+        }
+    }
+
     public bool IsSlowRead(long start, out TimeSpan took) => SlowCallLog.IsSlowRead(member, start, out took);
 
     public void LogSlowRead(string prefix, TimeSpan took, string request, string response) =>

@@ -4,6 +4,7 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
@@ -26,7 +27,12 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>The memory of a list while it is planned and sent, in bytes, with as much again to spare.</summary>
     private const int ListSize = 32 * 1024;
 
+    /// <summary>Limits the log entries that one write can cause while users or roles keep changing.</summary>
+    private const int MaxProposals = 20;
+
     private readonly RequestTimes _times = new(member.Options.Metrics);
+    private readonly CancellationTokenSource _stopping = new();
+    private LeaderLoss? _leaderLoss;
     private int _endlessCalls;
 
     public IMember Member => member;
@@ -56,9 +62,15 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     internal CallRecorder Calls { get; } = new(member, options.Audit);
 
     /// <summary>
-    /// Number of running streams that end only when the client or the server ends them. Includes those with unsent data.
+    /// Number of running calls that end only when the client or the server ends them. Includes those with unsent data.
     /// </summary>
     public int EndlessCalls => Volatile.Read(ref _endlessCalls);
+
+    /// <summary>Cancelled when the server begins to close its client listeners. The member still accepts proposals.</summary>
+    internal CancellationToken Stopping => _stopping.Token;
+
+    internal LeaderLoss LeaderLoss => LazyInitializer.EnsureInitialized(ref _leaderLoss, () => new(
+        () => Task.FromResult(member.LeaderId != 0), member.Options.ElectionTimeout, member.Options.Time, Accounts.Supervisor));
 
     /// <summary>Calls of the JSON gateway that the server waits for when it stops.</summary>
     internal WorkCounter GatewayWork { get; } = new();
@@ -95,28 +107,6 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         DeleteRangeResponse deleted => deleted.Header,
         _ => throw new ArgumentException("unexpected response type", nameof(response)),
     });
-
-    /// <summary>Checks what applies to every call (spec 02 §12).</summary>
-    /// <param name="learnerMay">Whether learners also serve this call.</param>
-    public void CheckCall(ServerCallContext call, bool learnerMay = false)
-    {
-        member.Divergence.ThrowIfFound();
-        CheckInspection(call, learnerMay);
-    }
-
-    /// <summary>The same for a call by which operators inspect a member. A diverged member still serves those.</summary>
-    internal void CheckInspection(ServerCallContext call, bool learnerMay = false)
-    {
-        if (member.IsLearner && !learnerMay)
-        {
-            throw AsOfVersion(EtcdErrors.NotSupportedForLearner);
-        }
-
-        if (CallMetadata.WantsLeader(call) && member.LeaderId == 0)
-        {
-            throw EtcdErrors.NoLeader;
-        }
-    }
 
     /// <summary>
     /// Returns an error with the code that the member's version uses. Before 3.6, some codes differ (spec 02 §13).
@@ -172,7 +162,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             }
         }
 
-        return new AuthInfo(name, member.Auth.Revision);
+        return member.Auth.ResolveCertified(name);
     }
 
     /// <summary>Whether a certificate with this common name counts as a login.</summary>
@@ -196,14 +186,6 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         if (member.Auth.IsEnabled)
         {
             member.Auth.CheckAdmin(await CallerAsync(call).ConfigureAwait(false));
-        }
-    }
-
-    public async ValueTask CheckCallerAsync(ServerCallContext call)
-    {
-        if (member.Auth.IsEnabled)
-        {
-            member.Auth.CheckCaller(await CallerAsync(call).ConfigureAwait(false));
         }
     }
 
@@ -280,26 +262,22 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     internal ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call)
         where T : class => ProposeAsync<T>(request, caller, call as ClientCall, UnpolledTokenOf(call));
 
-    /// <summary>The same in two parts. Once the result is complete, pass it to <see cref="EndProposal"/>.</summary>
+    /// <summary>The same in two parts. Pass the result to one of the next two methods.</summary>
     internal ValueTask<object> BeginProposal(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call) =>
         BeginProposal(request, caller, call as ClientCall, UnpolledTokenOf(call));
 
-    /// <summary>Records the outcome of a completed proposal, and returns its response or throws its error.</summary>
-    internal object EndProposal(InternalRaftRequest request, long start, ValueTask<object> completed, ServerCallContext? call)
+    /// <summary>Waits for a proposal that has begun, and returns its response or throws its error.</summary>
+    internal ValueTask<object> FinishProposalAsync(InternalRaftRequest request, AuthInfo? caller, long start,
+        ValueTask<object> outcome, ServerCallContext call) =>
+        FinishProposalAsync<object>(request, caller, start, outcome, call as ClientCall, UnpolledTokenOf(call));
+
+    /// <summary>The shortcut for a proposal that has already succeeded. Records and returns its response.</summary>
+    internal object EndProposal(InternalRaftRequest request, long start, object response, ServerCallContext? call)
     {
-        try
-        {
-            object response = completed.Result;
-            (call as ClientCall)?.NoteApplied(response);
-            RequestSpans.Mark("Receive raft result");
-            CountProposal(request, start, null);
-            return response;
-        }
-        catch (Exception error)
-        {
-            CountProposal(request, start, error);
-            throw;
-        }
+        (call as ClientCall)?.NoteApplied(response);
+        RequestSpans.Mark("Receive raft result");
+        CountProposal(request, start, null);
+        return response;
     }
 
     /// <summary>Counts the outcome of a proposal.</summary>
@@ -333,28 +311,43 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
+    internal void NoteStopping() => _stopping.Cancel();
+
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
 
     /// <summary>The member polls a <see cref="ClientCall"/> instead, whose token would need a timer for its deadline.</summary>
     private static CancellationToken UnpolledTokenOf(ServerCallContext call) =>
         call is ClientCall ? CancellationToken.None : call.CancellationToken;
 
-    private async ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ClientCall? call,
-        CancellationToken cancellation)
-    {
-        long start = Stopwatch.GetTimestamp();
-        ValueTask<object> outcome = BeginProposal(request, caller, call, cancellation);
-        try
-        {
-            outcome = new(await outcome.ConfigureAwait(false));
-        }
-        catch (Exception error)
-        {
-            CountProposal(request, start, error);
-            throw;
-        }
+    private ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ClientCall? call,
+        CancellationToken cancellation) => FinishProposalAsync<T>(
+            request, caller, Stopwatch.GetTimestamp(), BeginProposal(request, caller, call, cancellation), call, cancellation);
 
-        return (T)EndProposal(request, start, outcome, call);
+    /// <summary>
+    /// Every member refuses an entry, without any effect, if a change of users or roles has overtaken it (spec 03 §6.5). It is
+    /// then proposed again with the new auth revision, provided that the caller has lost nothing up to that revision. A
+    /// revocation that comes later overtakes the new entry in turn, so none is ever missed.
+    /// </summary>
+    private async ValueTask<T> FinishProposalAsync<T>(InternalRaftRequest request, AuthInfo? caller, long start,
+        ValueTask<object> outcome, ClientCall? call, CancellationToken cancellation)
+    {
+        for (int proposals = 1; ; proposals++)
+        {
+            try
+            {
+                return (T)EndProposal(request, start, await outcome.ConfigureAwait(false), call);
+            }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.AuthOldRevision && proposals < MaxProposals
+                && member.Auth.Renew(caller) is { } renewed)
+            {
+                outcome = BeginProposal(request, renewed, call, cancellation);
+            }
+            catch (Exception error)
+            {
+                CountProposal(request, start, error);
+                throw;
+            }
+        }
     }
 
     private ValueTask<object> BeginProposal(InternalRaftRequest request, AuthInfo? caller, ClientCall? call,

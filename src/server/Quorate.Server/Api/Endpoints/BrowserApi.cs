@@ -85,14 +85,16 @@ internal sealed class BrowserApi
         && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
         && _services.AcceptsCertified(user);
 
-    /// <summary>Returns null for a request without a valid token, and while authentication is off.</summary>
+    /// <summary>Returns null for a request without a current token, and while authentication is off.</summary>
     private async Task<AuthInfo?> CallerAsync(HttpContext context)
     {
         try
         {
             string token = CallMetadata.WithoutScheme(context.Request.Headers.Authorization.ToString());
             await _services.Member.CatchUpWithLoginAsync(token, context.RequestAborted).ConfigureAwait(false);
-            return _services.Member.Auth.IsEnabled ? _services.Member.Auth.Resolve(token) : null;
+            AuthInfo? caller = _services.Member.Auth.IsEnabled ? _services.Member.Auth.Resolve(token) : null;
+            _services.Member.Auth.CheckUser(caller);
+            return caller;
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)
         {

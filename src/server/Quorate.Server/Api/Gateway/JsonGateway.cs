@@ -234,7 +234,7 @@ internal sealed class JsonGateway
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
             Add(method, recorder => method.Name is "Range" or "Put" or "DeleteRange" or "Txn"
-                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, recorder)
+                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, new CallRules(method.FullName, context), recorder)
                 : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
         public override void AddMethod<TRequest, TResponse>(
@@ -244,7 +244,7 @@ internal sealed class JsonGateway
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>
             Add(method, recorder => method is Method<WatchRequest, WatchResponse> watch
-                ? new WatchGatewayMethod(watch, services.Watches, recorder)
+                ? new WatchGatewayMethod(watch, services.Watches, new CallRules(method.FullName, context), recorder)
                 : new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
         private void Add(IMethod method, Func<MethodRecorder, GatewayMethod> create)

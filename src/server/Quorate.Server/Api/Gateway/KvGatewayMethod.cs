@@ -11,7 +11,7 @@ namespace Quorate.Server.Api.Gateway;
 /// A method whose response may have key-value pairs. They are written in turns, as fast as the client receives them.
 /// </summary>
 internal sealed class KvGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, KvService service, MethodRecorder recorder)
+    Method<TRequest, TResponse> method, KvService service, CallRules rules, MethodRecorder recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
@@ -24,6 +24,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         TRequest request = await ReadRequestAsync(http, call, limits);
         try
         {
+            rules.CheckMember(request, call);
             object result = await await service.Begin(request, call);
             using var lazy = result as LazyResponse;
             if (lazy is null)

@@ -12,11 +12,11 @@ namespace Quorate.Server.Api.Gateway;
 
 /// <summary>The method Watch. It converts events to JSON one after another, as fast as the client receives them.</summary>
 internal sealed class WatchGatewayMethod(
-    Method<WatchRequest, WatchResponse> method, WatchService service, MethodRecorder recorder)
+    Method<WatchRequest, WatchResponse> method, WatchService service, CallRules rules, MethodRecorder recorder)
     : GatewayMethod<WatchRequest, WatchResponse>(method, recorder)
 {
-    public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) => ErrorTranslation.TranslateAsync(
-        Method, () => service.WatchInFrames(new Requests(this, http, call, limits), new Frames(this, http, call), call), call);
+    public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) => rules.RunStreamAsync(
+        () => service.WatchInFrames(new Requests(this, http, call, limits), new Frames(this, http, call), call), call);
 
     private sealed class Frames(WatchGatewayMethod method, HttpContext http, GatewayCall call)
         : IServerStreamWriter<WatchFrame>, IResumableWriter

@@ -76,10 +76,6 @@ internal sealed class Contender
             await WithdrawAsync().ConfigureAwait(false);
             throw;
         }
-        finally
-        {
-            _table.Finish();
-        }
     }
 
     /// <summary>
@@ -182,7 +178,7 @@ internal sealed class Contender
     private async Task WaitForDeletionAsync(ByteString predecessor, long revision)
     {
         using WatchStream stream = _queue.Watch(revision, user: null, new() { Key = Key }, new() { Key = predecessor });
-        while (await _queue.NextEventsAsync(stream, _table.Stopping).ConfigureAwait(false) is { } events)
+        while (await _queue.NextEventsAsync(stream).ConfigureAwait(false) is { } events)
         {
             foreach (WatchEvent change in events.Where(change => change.Revision > revision))
             {

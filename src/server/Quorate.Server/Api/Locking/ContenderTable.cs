@@ -9,18 +9,8 @@ internal sealed class ContenderTable
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<ByteString, (int Calls, AbandonedKey? Abandoned)> _keys = [];
-    private readonly CancellationTokenSource _stopping = new();
-    private int _running;
 
-    /// <summary>Whether any call is running, even if only to remove its key. A stopping member waits for that.</summary>
-    public bool HasWork => Volatile.Read(ref _running) > 0;
-
-    public CancellationToken Stopping => _stopping.Token;
-
-    /// <summary>Ends all waits, now and later, so that the calls remove their keys while the member can still propose.</summary>
-    public void Stop() => _stopping.Cancel();
-
-    /// <summary>Adds a call. It must call <see cref="Leave"/>, and then <see cref="Finish"/>.</summary>
+    /// <summary>Adds a call, which must later <see cref="Leave"/>.</summary>
     public void Join(ByteString key)
     {
         lock (_lock)
@@ -28,8 +18,6 @@ internal sealed class ContenderTable
             (int calls, AbandonedKey? abandoned) = _keys.GetValueOrDefault(key);
             _keys[key] = (calls + 1, abandoned);
         }
-
-        Interlocked.Increment(ref _running);
     }
 
     /// <summary>Ends a call's use of its key. The last call gets what the failed ones have left behind, if anything.</summary>
@@ -49,6 +37,4 @@ internal sealed class ContenderTable
             return null;
         }
     }
-
-    public void Finish() => Interlocked.Decrement(ref _running);
 }

@@ -75,25 +75,11 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     }
 
     /// <summary>Waits for the next events of a stream. Returns null if a compaction has removed them.</summary>
-    /// <param name="stopping">Ends the wait with the error of a stopped server.</param>
-    public async Task<IReadOnlyList<WatchEvent>?> NextEventsAsync(WatchStream stream, CancellationToken stopping)
+    public async Task<IReadOnlyList<WatchEvent>?> NextEventsAsync(WatchStream stream)
     {
-        using var ended =
-            CancellationTokenSource.CreateLinkedTokenSource(call.CancellationToken, services.Member.Divergence.Found, stopping);
-        try
-        {
-            WatchOutput output =
-                await services.Options.ReadLockWatch(stream, ended.Token).ConfigureAwait(false) ?? throw EtcdErrors.ServerStopped;
-            return output.Canceled ? null : output.Events;
-        }
-        catch (OperationCanceledException) when (stopping.IsCancellationRequested)
-        {
-            throw EtcdErrors.ServerStopped;
-        }
-        finally
-        {
-            services.Member.Divergence.ThrowIfFound();
-        }
+        WatchOutput output = await services.Options.ReadLockWatch(stream, call.CancellationToken).ConfigureAwait(false)
+            ?? throw EtcdErrors.ServerStopped;
+        return output.Canceled ? null : output.Events;
     }
 
     private RangeRequest Sorted(SortOrder order, long revision) => new()

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Operations;
 
@@ -25,16 +26,19 @@ internal static class GrpcRoutes
         var table = new GrpcMethodTable(method =>
             services.Offers(method) ? observers[method.FullName] = new MemberCallObserver(method, metrics, context) : null);
         services.Bind(table);
-        table.Replace(new KvMethod<RangeRequest>(Range, RangeRequest.Parser.ParseFrom, services.Kv, observers[Range]));
-        table.Replace(new KvMethod<PutRequest>(Put, PutRequest.Parser.ParseFrom, services.Kv, observers[Put]));
+        table.Replace(new KvMethod<RangeRequest>(Range, RangeRequest.Parser.ParseFrom, services.Kv, context, observers[Range]));
+        table.Replace(new KvMethod<PutRequest>(Put, PutRequest.Parser.ParseFrom, services.Kv, context, observers[Put]));
         table.Replace(new KvMethod<DeleteRangeRequest>(
-            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv, observers[DeleteRange]));
-        table.Replace(new KvMethod<TxnRequest>(Txn, TxnRequest.Parser.ParseFrom, services.Kv, observers[Txn]));
+            DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv, context, observers[DeleteRange]));
+        table.Replace(new KvMethod<TxnRequest>(Txn, TxnRequest.Parser.ParseFrom, services.Kv, context, observers[Txn]));
         table.Replace(new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
-            KeepAlive, LeaseKeepAliveRequest.Parser.ParseFrom, services.Leases.LeaseKeepAlive,
+            KeepAlive, LeaseKeepAliveRequest.Parser.ParseFrom,
+            new CallRules(KeepAlive, context).Around<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+                services.Leases.LeaseKeepAlive),
             response => response.CalculateSize(), (response, memory) => response.WriteTo(memory.Span), observers[KeepAlive]));
         table.Replace(new StreamMethod<WatchRequest, WatchFrame>(
-            Watch, WatchRequest.Parser.ParseFrom, services.Watches.WatchInFrames,
+            Watch, WatchRequest.Parser.ParseFrom,
+            new CallRules(Watch, context).Around<WatchRequest, WatchFrame>(services.Watches.WatchInFrames),
             frame => frame.Size, (frame, memory) => frame.Write(memory.Span), observers[Watch]));
         return table;
     }

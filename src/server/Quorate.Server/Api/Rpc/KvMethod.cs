@@ -1,15 +1,16 @@
 using Google.Protobuf;
 using Quorate.Http.Rpc;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Api.Rpc;
 
 /// <summary>The gRPC methods Range, Put, DeleteRange and Txn, whose responses may have key-value pairs.</summary>
-internal sealed class KvMethod<TRequest>(string path, MessageReader<TRequest> reader, KvService service, CallObserver observer)
-    : UnaryMethod<TRequest>(path, reader, observer)
+internal sealed class KvMethod<TRequest>(string path, MessageReader<TRequest> reader, KvService service, ServiceContext context,
+    CallObserver observer) : UnaryMethod<TRequest>(path, reader, observer)
     where TRequest : class, IMessage
 {
-    private readonly KvResponder _responder = new(service, observer);
+    private readonly KvResponder _responder = new(service, new CallRules(path, context), observer);
 
     protected override Task RunAsync(TRequest request, GrpcCall call) => _responder.RunAsync(request, call);
 }

@@ -9,13 +9,14 @@ using Quorate.Server.Api.Services;
 namespace Quorate.Server.Api.Rpc;
 
 /// <summary>Runs the calls of a <see cref="KvMethod{T}"/>. As generic code, it would look types up on each call.</summary>
-internal sealed class KvResponder(KvService service, CallObserver observer)
+internal sealed class KvResponder(KvService service, CallRules rules, CallObserver observer)
 {
     public async Task RunAsync(IMessage request, GrpcCall call)
     {
         try
         {
             call.ThrowIfCancelled();
+            rules.CheckMember(request, call);
             call.RespondsQuickly = call.Span is null;
             using (Activity? span = call.Span is null ? null : RequestSpans.Begin(request))
             {

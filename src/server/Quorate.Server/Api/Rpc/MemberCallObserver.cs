@@ -10,24 +10,19 @@ namespace Quorate.Server.Api.Rpc;
 /// <summary>Checks and records the gRPC calls of one method (spec 02 §12).</summary>
 internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, ServiceContext context) : CallObserver
 {
-    private static readonly Status s_stopped = new(StatusCode.Unavailable, EtcdErrors.ServerStopped.Message);
-
     private static readonly TimeSpan s_sendTimeout = TimeSpan.FromMilliseconds(500);
 
     private readonly MethodRecorder _recorder = new(method, all, context);
-    private readonly bool _isLasting = method.Type == MethodType.DuplexStreaming;
 
     public override int MaxReceiveBytes => context.MaxReceiveBytes;
 
     public override bool IsEndless => _recorder.IsEndless;
 
-    public override Status? StoppedStatus => s_stopped;
-
     public override Status Started(GrpcCall call)
     {
         string? version = call.MetadataOf(ClientVersion.Header);
         _recorder.Started(version);
-        if (_isLasting)
+        if (IsEndless)
         {
             context.CountEndless(1);
         }
@@ -47,7 +42,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
     public override void Ended(GrpcCall call, Status status)
     {
         _recorder.Ended(call, status, call.Span);
-        if (_isLasting)
+        if (IsEndless)
         {
             call.Account.Supervisor.Observe("call", CountEndWhenSentAsync(call));
         }

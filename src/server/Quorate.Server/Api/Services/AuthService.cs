@@ -27,7 +27,6 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         for (int login = 0; login < MaxLogins; login++)
         {
             await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
@@ -136,8 +135,16 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         var logged = new InternalRaftRequest { AuthRoleGrantPermission = request };
         await CheckAsync(logged, context).ConfigureAwait(false);
         AuthStore.CheckPermission(request.Perm);
-        return await ProposeAsync(logged, context, static (AuthRoleGrantPermissionResponse response) => response.Header)
-            .ConfigureAwait(false);
+        AuthRoleGrantPermissionResponse granted =
+            await ProposeAsync(logged, context, static (AuthRoleGrantPermissionResponse response) => response.Header)
+                .ConfigureAwait(false);
+
+        // No single entry can lower such a permission. A revocation and a second grant would cancel the watches of the role's
+        // users, and would lock them out if only the first were committed. So that step is left to the administrator.
+        return services.Member.Auth.View.HasWiderDuplicate(request.Name, request.Perm)
+            ? throw new EtcdException(StatusCode.FailedPrecondition, "etcdserver: the permission was added, but the role keeps "
+                + "an earlier one for the same keys; revoke the permission, then grant it again")
+            : granted;
     }
 
     public override Task<AuthRoleRevokePermissionResponse> RoleRevokePermission(AuthRoleRevokePermissionRequest request,
@@ -177,7 +184,6 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     /// </summary>
     private async Task<AuthInfo?> CheckAsync(InternalRaftRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         if (request.AuthStatus is not null)
         {

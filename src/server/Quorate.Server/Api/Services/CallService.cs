@@ -18,7 +18,7 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
 
     public override async Task<CallListResponse> CallList(CallListRequest request, ServerCallContext context)
     {
-        string? reader = await AdmitAsync(context).ConfigureAwait(false);
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
         await services.AccountOf(context).StartJob().TurnAsync();
 
         // The key is read first, so that its writer is among the records.
@@ -37,7 +37,7 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
 
     public override async Task<CallLoadResponse> CallLoad(CallLoadRequest request, ServerCallContext context)
     {
-        string? reader = await AdmitAsync(context).ConfigureAwait(false);
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
         double seconds = request.Seconds > 0 ? Math.Min(request.Seconds, LoadMeter.MaxWindow.TotalSeconds) : DefaultSeconds;
@@ -59,8 +59,7 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
 
     public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
     {
-        services.CheckCall(context, learnerMay: true);
-        string? reader = await AdmitAsync(context).ConfigureAwait(false);
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
         if (context is ClientCall call)
         {
             long bytes = LockScan.MaxResponseBytes + ((long)LockScan.BytesPerKey * services.Member.Leases.LeasedKeyCount);
@@ -80,26 +79,15 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
         reader is null || services.Member.Auth.MayRead(reader, new KeyRange(key.ToByteArray(), end.ToByteArray()));
 
     /// <summary>Returns the name of a caller who may see only its own calls; null if it may see all.</summary>
-    private async Task<string?> AdmitAsync(ServerCallContext context)
+    private async Task<string?> ReaderAsync(ServerCallContext context)
     {
-        services.CheckInspection(context, learnerMay: true);
         AuthStore auth = services.Member.Auth;
         if (!auth.IsEnabled)
         {
             return null;
         }
 
-        if (await services.CallerAsync(context).ConfigureAwait(false) is not { Username.Length: > 0 } caller)
-        {
-            throw EtcdErrors.UserNameEmpty;
-        }
-
-        if (!auth.View.HasRootRole(caller.Username))
-        {
-            return auth.View.Users.ContainsKey(caller.Username) ? caller.Username : throw EtcdErrors.PermissionDenied;
-        }
-
-        auth.CheckAdmin(caller);
-        return null;
+        AuthInfo caller = await services.CallerAsync(context).ConfigureAwait(false) ?? throw EtcdErrors.UserNameEmpty;
+        return auth.View.HasRootRole(caller.Username) ? null : caller.Username;
     }
 }

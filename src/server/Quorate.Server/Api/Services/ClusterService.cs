@@ -11,14 +11,12 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 {
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         string[] urls = [.. request.PeerURLs.Select(EtcdUrl.Normalize).Order(StringComparer.Ordinal)];
         if (urls.Length == 0 || urls.Any(url => EtcdUrl.GetValidationError(url) is not null))
         {
             throw EtcdErrors.MemberUrlsInvalid;
         }
 
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         ClusterMember added = await services.Member.AddMemberAsync(urls, request.IsLearner, context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberAddResponse { Header = services.Header(0), Member = Message(added) };
@@ -28,8 +26,6 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         await services.Member.RemoveMemberAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
         var response = new MemberRemoveResponse { Header = services.Header(0) };
         response.Members.AddRange(All());
@@ -38,8 +34,6 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberUpdateResponse> MemberUpdate(MemberUpdateRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (services.Member.Cluster.Members.ContainsKey(request.ID)
             && (request.PeerURLs.Count == 0 || request.PeerURLs.Any(url => EtcdUrl.GetValidationError(url) is not null)))
         {
@@ -56,8 +50,6 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
     {
-        services.CheckInspection(context);
-        await services.CheckCallerAsync(context).ConfigureAwait(false);
         if (request.Linearizable)
         {
             await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
@@ -70,8 +62,6 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         await services.Member.PromoteMemberAsync(request.ID, CallMetadata.TokenOf(context), context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = services.Header(0) };

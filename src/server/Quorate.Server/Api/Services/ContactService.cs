@@ -10,10 +10,8 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
 {
     private const int MaxSpareBytes = 4096;
 
-    public override async Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
+    public override Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
     {
-        services.CheckCall(context, learnerMay: true);
-        await services.CheckCallerAsync(context).ConfigureAwait(false);
         ContactListResponse response = services.Member.Report;
         response.Header = services.Header(0);
         response.QuorateVersion = QuorateBuild.Current.Version;
@@ -24,13 +22,11 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
             members.FirstOrDefault(member => member.Id == contact.MemberId)?.AddTo(contact);
         }
 
-        return response;
+        return Task.FromResult(response);
     }
 
     public override async Task<SpareOfferResponse> SpareOffer(SpareOfferRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (request.Spare is not { PeerUrls.Count: > 0, ReplaceDeadAfterMs: <= int.MaxValue * 1000L } spare
             || spare.CalculateSize() > MaxSpareBytes || spare.PeerUrls.Any(url => EtcdUrl.GetValidationError(url) is not null))
         {

@@ -49,7 +49,7 @@ internal sealed class ElectionObserver(ServiceContext services, WatchPermissions
     /// <summary>Returns when a compaction has cancelled the watch.</summary>
     private async Task FollowAsync(WatchStream stream)
     {
-        while (await queue.NextEventsAsync(stream, CancellationToken.None).ConfigureAwait(false) is { } events)
+        while (await queue.NextEventsAsync(stream).ConfigureAwait(false) is { } events)
         {
             foreach (WatchEvent change in events)
             {

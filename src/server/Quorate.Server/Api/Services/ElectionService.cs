@@ -8,14 +8,13 @@ using Quorate.Server.Api.Locking;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>The Election service (spec 03 §7.8). All its errors have the code Unknown.</summary>
+/// <summary>The Election service (spec 03 §7.8).</summary>
 internal sealed class ElectionService(ServiceContext services, ContenderTable contenders) : Election.ElectionBase
 {
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
 
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         var contender = new Contender(services, contenders, request.Name, request.Lease, context) { Value = request.Value };
         (QueueEntry entry, _) = await contender.AcquireAsync().ConfigureAwait(false);
         return new CampaignResponse
@@ -27,7 +26,6 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
 
     public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         LeaderKey leader = request.Leader ?? throw NoLeaderField();
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         var put = new PutRequest { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
@@ -40,7 +38,6 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
 
     public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         var queue = new LockQueue(services, request.Name, context);
         services.Member.Auth.CheckRange(caller, queue.Prefix, queue.End);
@@ -56,14 +53,12 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream,
         ServerCallContext context)
     {
-        services.CheckCall(context);
         var queue = new LockQueue(services, request.Name, context);
         return new ElectionObserver(services, _permissions, queue, responseStream, context).RunAsync();
     }
 
     public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         LeaderKey leader = request.Leader ?? throw NoLeaderField();
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } };

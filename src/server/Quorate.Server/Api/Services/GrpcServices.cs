@@ -9,6 +9,8 @@ namespace Quorate.Server.Api.Services;
 /// <summary>The gRPC services of a member. The same objects serve gRPC and the JSON gateway.</summary>
 internal sealed class GrpcServices(ServiceContext services)
 {
+    private readonly ContenderTable _contenders = new();
+
     public HealthService Health { get; } = new(services);
 
     public KvService Kv { get; } = new(services);
@@ -16,8 +18,6 @@ internal sealed class GrpcServices(ServiceContext services)
     public WatchService Watches { get; } = new(services);
 
     public LeaseService Leases { get; } = new(services);
-
-    public ContenderTable Contenders { get; } = new();
 
     /// <summary>Whether a method exists in the version of etcd that this member acts as.</summary>
     public bool Offers(IMethod method) => method.Name switch
@@ -30,7 +30,7 @@ internal sealed class GrpcServices(ServiceContext services)
     /// <summary>Binds the methods of all services.</summary>
     public void Bind(ServiceBinderBase to)
     {
-        var binder = new ErrorTranslation(to);
+        var binder = new CallRulesBinder(to, services);
         KV.BindService(binder, Kv);
         Watch.BindService(binder, Watches);
         Lease.BindService(binder, Leases);
@@ -38,8 +38,8 @@ internal sealed class GrpcServices(ServiceContext services)
         Maintenance.BindService(binder, new MaintenanceService(services, Health));
         Protocol.Auth.BindService(binder, new AuthService(services));
         Protocol.Health.Health.BindService(binder, Health);
-        Protocol.Locks.Lock.BindService(binder, new LockService(services, Contenders));
-        Election.BindService(binder, new ElectionService(services, Contenders));
+        Protocol.Locks.Lock.BindService(binder, new LockService(services, _contenders));
+        Election.BindService(binder, new ElectionService(services, _contenders));
         Protocol.Observing.Calls.BindService(binder, new CallService(services));
         Protocol.SpaceUse.Space.BindService(binder, new SpaceService(services));
         Protocol.Tenants.Limits.BindService(binder, new LimitService(services));

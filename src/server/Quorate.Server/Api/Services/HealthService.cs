@@ -36,7 +36,6 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
 
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
     {
-        services.CheckInspection(context);
         return request.Service.Length == 0
             ? Task.FromResult(ResponseOf(Status().Status))
             : throw new RpcException(new Status(StatusCode.NotFound, "unknown service"));
@@ -44,7 +43,6 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
 
     public override Task<HealthListResponse> List(HealthListRequest request, ServerCallContext context)
     {
-        services.CheckInspection(context);
         var response = new HealthListResponse();
         response.Statuses[""] = ResponseOf(Status().Status);
         return Task.FromResult(response);
@@ -54,7 +52,6 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
     public override async Task Watch(HealthCheckRequest request, IServerStreamWriter<HealthCheckResponse> responseStream,
         ServerCallContext context)
     {
-        services.CheckInspection(context);
         bool isKnown = request.Service.Length == 0;
         HealthCheckResponse.Types.ServingStatus? sent = null;
         using CancellationTokenRegistration diverged = services.Member.Divergence.Found.Register(() => Change(isServing: false));
@@ -73,7 +70,9 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
                 throw EtcdErrors.ServerStopped;
             }
 
-            await changed.WaitAsync(context.CancellationToken).ConfigureAwait(false);
+            // A stopping server cancels the call, but the client must still get the last status.
+            context.CancellationToken.ThrowIfCancellationRequested();
+            await changed.WaitAsync(context.CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

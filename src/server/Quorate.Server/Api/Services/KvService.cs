@@ -36,7 +36,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             throw new RpcException(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
         }
 
-        using var response = (LazyResponse)await await BeginRange(request, context, mayLearn: false);
+        using var response = (LazyResponse)await await BeginRange(request, context);
         using var client = new SlowClient(context.CancellationToken);
         response.Read.Failed += client.End;
         (context as ClientCall)?.Progressed += response.Read.Touch;
@@ -47,7 +47,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Checks a range, a put, a deletion or a transaction, and starts what it needs of the cluster.</summary>
     public PendingAnswer Begin(object request, ServerCallContext context) => request switch
     {
-        RangeRequest range => BeginRange(range, context, mayLearn: true),
+        RangeRequest range => BeginRange(range, context),
         PutRequest put => BeginPut(put, context),
         TxnRequest txn => BeginTxn(txn, context),
         _ => BeginDelete((DeleteRangeRequest)request, context),
@@ -56,16 +56,17 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// <summary>Returns a message, or a planned <see cref="LazyResponse"/>, which the caller must dispose.</summary>
     public ValueTask<object> FinishAsync(in PendingAnswer pending) => pending.Request switch
     {
-        InternalRaftRequest proposal => FinishWriteAsync(proposal, pending),
+        InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(
+            services.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
+        InternalRaftRequest proposal => FinishFailedWriteAsync(proposal, pending),
         RangeRequest range => ReadAsync(range, pending),
-        _ => ReadTxnAsync((TxnRequest)pending.Request, pending),
+        TxnRequest txn => ReadTxnAsync(txn, pending),
+        _ => new((Task<object>)pending.Request),
     };
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        services.Member.Auth.CheckAdmin(caller);
         var proposal = new InternalRaftRequest { Compaction = request };
         CompactionResponse response =
             await services.ProposeAsync<CompactionResponse>(proposal, caller, context).ConfigureAwait(false);
@@ -75,7 +76,6 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     private PendingAnswer BeginPut(PutRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context);
@@ -83,14 +83,12 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     private PendingAnswer BeginDelete(DeleteRangeRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { DeleteRange = request, AcceptsLazyResponse = true }, context);
     }
 
     private PendingAnswer BeginTxn(TxnRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request, services.Options.MaxTxnOperations);
         return RequestValidation.IsReadOnly(request)
@@ -98,9 +96,8 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             : Propose(new InternalRaftRequest { Txn = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingAnswer BeginRange(RangeRequest request, ServerCallContext context, bool mayLearn)
+    private PendingAnswer BeginRange(RangeRequest request, ServerCallContext context)
     {
-        services.CheckCall(context, learnerMay: mayLearn && request.Serializable);
         RequestValidation.Check(request);
         return AskReadIndex(request, request.Serializable, context);
     }
@@ -110,15 +107,23 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     private PendingAnswer Propose(InternalRaftRequest proposal, ServerCallContext context)
     {
-        ValueTask<AuthInfo?> caller = services.CallerAsync(context);
-        return new(this, proposal, context, Stopwatch.GetTimestamp(), caller.IsCompleted
-            ? services.BeginProposal(proposal, caller.Result, context)
-            : ProposeAsync(proposal, caller, context));
+        ValueTask<AuthInfo?> identifying = services.CallerAsync(context);
+        if (!identifying.IsCompleted)
+        {
+            return new(this, WriteAsync(proposal, identifying, context), context, Start: 0, Consensus: default);
+        }
+
+        AuthInfo? caller = identifying.Result;
+        return new(this, proposal, context, Stopwatch.GetTimestamp(), services.BeginProposal(proposal, caller, context), caller);
     }
 
-    private async ValueTask<object> ProposeAsync(InternalRaftRequest proposal, ValueTask<AuthInfo?> caller,
-        ServerCallContext context) =>
-        await services.BeginProposal(proposal, await caller.ConfigureAwait(false), context).ConfigureAwait(false);
+    private async Task<object> WriteAsync(InternalRaftRequest proposal, ValueTask<AuthInfo?> identifying,
+        ServerCallContext context)
+    {
+        AuthInfo? caller = await identifying.ConfigureAwait(false);
+        object response = await services.ProposeAsync<object>(proposal, caller, context).ConfigureAwait(false);
+        return await RespondAsync(response, context).ConfigureAwait(false);
+    }
 
     /// <summary>Checks the caller's permissions and plans the response to a range.</summary>
     private async ValueTask<object> ReadAsync(RangeRequest request, PendingAnswer pending)
@@ -158,12 +163,19 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
     }
 
-    private ValueTask<object> FinishWriteAsync(InternalRaftRequest proposal, in PendingAnswer pending)
+    private async ValueTask<object> FinishFailedWriteAsync(InternalRaftRequest proposal, PendingAnswer pending)
     {
-        object response = services.EndProposal(proposal, pending.Start, pending.Consensus, pending.Context);
+        object response = await services
+            .FinishProposalAsync(proposal, pending.Caller, pending.Start, pending.Consensus, pending.Context)
+            .ConfigureAwait(false);
+        return await RespondAsync(response, pending.Context).ConfigureAwait(false);
+    }
+
+    private ValueTask<object> RespondAsync(object response, ServerCallContext context)
+    {
         if (response is LazyResponse lazy)
         {
-            return PlanAsync(lazy, pending.Context);
+            return PlanAsync(lazy, context);
         }
 
         services.FillHeader((Google.Protobuf.IMessage)response);
@@ -205,7 +217,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>
-    /// Fixes the revision of a read. The permissions that were checked before must still be those of that revision. Changes that
+    /// Fixes the revision of a read. The permissions that were checked before must still hold at that revision. Changes that
     /// come later do not matter, however long the read takes.
     /// </summary>
     private LazyResponse BeginRead(AuthInfo? caller, object request)
@@ -213,7 +225,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         LazyResponse response = request is RangeRequest range
             ? services.Member.Keyspace.BeginRange(range)
             : services.Member.Keyspace.BeginReadTxn((TxnRequest)request);
-        if (IsOutdated(caller))
+        if (caller is not null && caller.Revision != services.Member.Auth.Revision && services.Member.Auth.Renew(caller) is null)
         {
             response.Dispose();
             throw EtcdErrors.AuthOldRevision;
@@ -236,7 +248,4 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     private static string CountText(LazyResponse response, RangeResponse range) =>
         $"range_response_count:{response.RowsOf(range)!.Count}";
-
-    /// <summary>Whether users or roles have changed since the caller was authenticated.</summary>
-    private bool IsOutdated(AuthInfo? caller) => caller is not null && caller.Revision != services.Member.Auth.Revision;
 }

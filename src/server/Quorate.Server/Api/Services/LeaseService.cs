@@ -17,12 +17,10 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
     private readonly RequestPipeline _renewals = new();
 
-    public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         services.CheckQuota(GrantCost);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        services.Member.Auth.CheckCaller(caller);
         request = request.Clone();
         while (request.ID == 0)
         {
@@ -34,13 +32,11 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             .ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
-    });
+    }
 
-    public override Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        services.Member.Auth.CheckCaller(caller);
         if (caller is not null && services.Member.Auth.View.HasRootRole(caller.Username))
         {
             // Members before 3.4.27 and 3.5.10 refuse an old token even from root; later ones do not. So send the current
@@ -53,22 +49,19 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             await services.ProposeAsync<LeaseRevokeResponse>(proposal, caller, context).ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
-    });
+    }
 
     public override Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
         IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
     {
-        services.CheckCall(context);
         return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation),
             LateRenewals.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)), responseStream,
             (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 
-    public override Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        services.Member.Auth.CheckCaller(caller);
         if (request.Keys)
         {
             await services.AccountOf(context).StartJob().TurnAsync();
@@ -84,13 +77,11 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
         response.Header = services.Header();
         return response;
-    });
+    }
 
-    public override Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context) =>
-        RunAsync(context, async () =>
+    public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        services.Member.Auth.CheckCaller(caller);
         var response = new LeaseLeasesResponse { Header = services.Header() };
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
@@ -107,7 +98,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         }
 
         return response;
-    });
+    }
 
     /// <summary>Checks that a caller may write all keys of a lease. Many keys are checked in turns.</summary>
     private async ValueTask CheckKeysAsync(ServerCallContext context, AuthInfo? caller, long lease)
@@ -148,7 +139,6 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             throw;
         }
 
-        services.Member.Divergence.ThrowIfFound();
         if (services.Member.Auth.IsEnabled)
         {
             AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
@@ -171,11 +161,5 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         }
 
         return new LeaseKeepAliveResponse { Header = header, ID = request.ID, TTL = ttl };
-    }
-
-    private async Task<T> RunAsync<T>(ServerCallContext context, Func<Task<T>> call)
-    {
-        services.CheckCall(context);
-        return await call().ConfigureAwait(false);
     }
 }

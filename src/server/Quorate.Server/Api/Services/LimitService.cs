@@ -18,7 +18,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitSet(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await BeginAsync(context, needsRoot: true).ConfigureAwait(false);
+        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         List<LimitRole> wanted = Parse(request, needsMax: true);
         CheckNew(wanted);
         foreach (LimitRole limit in wanted)
@@ -42,7 +42,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitDelete(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await BeginAsync(context, needsRoot: true).ConfigureAwait(false);
+        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         List<LimitRole> unwanted = Parse(request, needsMax: false);
         LimitResponse response = await DescribeAsync(unwanted, caller).ConfigureAwait(false);
         foreach (LimitRole limit in unwanted)
@@ -55,7 +55,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitList(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await BeginAsync(context, needsRoot: false).ConfigureAwait(false);
+        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         return await DescribeAsync(request.Limits.Count == 0 ? null : Parse(request, needsMax: false), caller)
             .ConfigureAwait(false);
     }
@@ -87,22 +87,6 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     }
 
     private static EtcdException Invalid(string reason) => new(StatusCode.InvalidArgument, "etcdserver: " + reason);
-
-    /// <summary>Brings this member up to date, and checks the caller.</summary>
-    private async Task<AuthInfo?> BeginAsync(ServerCallContext context, bool needsRoot)
-    {
-        services.CheckCall(context);
-        await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        AuthStore auth = services.Member.Auth;
-        auth.CheckCaller(caller);
-        if (needsRoot)
-        {
-            auth.CheckAdmin(caller);
-        }
-
-        return caller is not null && caller.Revision < auth.Revision ? throw EtcdErrors.AuthOldRevision : caller;
-    }
 
     private void CheckNew(List<LimitRole> wanted)
     {

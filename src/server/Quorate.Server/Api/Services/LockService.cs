@@ -7,12 +7,11 @@ using Quorate.Server.Api.Locking;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>The Lock service (spec 03 §7.7). All its errors have the code Unknown.</summary>
+/// <summary>The Lock service (spec 03 §7.7).</summary>
 internal sealed class LockService(ServiceContext services, ContenderTable contenders) : Protocol.Locks.Lock.LockBase
 {
     public override async Task<LockResponse> Lock(LockRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         var contender = new Contender(services, contenders, request.Name, request.Lease, context);
         (_, long heldAt) = await contender.AcquireAsync().ConfigureAwait(false);
         return new LockResponse { Header = services.Header(heldAt), Key = contender.Key };
@@ -20,7 +19,6 @@ internal sealed class LockService(ServiceContext services, ContenderTable conten
 
     public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
     {
-        services.CheckCall(context);
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         var delete = new DeleteRangeRequest { Key = request.Key };
         RequestValidation.Check(delete);

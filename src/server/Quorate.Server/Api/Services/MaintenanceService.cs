@@ -20,8 +20,7 @@ namespace Quorate.Server.Api.Services;
 /// <summary>The Maintenance service (spec 03 §4).</summary>
 internal sealed class MaintenanceService(ServiceContext services, HealthService health) : Maintenance.MaintenanceBase
 {
-    public override Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context) =>
-        RunAsync(context, learnerMay: false, async () =>
+    public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
         // In the log, an unknown value would stop members of other versions for good (spec 03 §4.1).
         if (!Enum.IsDefined(request.Action))
@@ -34,11 +33,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: unknown alarm type"));
         }
 
-        if (request.Action == AlarmRequest.Types.AlarmAction.Get)
-        {
-            await services.CheckCallerAsync(context).ConfigureAwait(false);
-        }
-        else
+        if (request.Action != AlarmRequest.Types.AlarmAction.Get)
         {
             await services.CheckAdminAsync(context).ConfigureAwait(false);
         }
@@ -48,12 +43,10 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             .ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
-    });
+    }
 
-    public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
-        InspectAsync(context, learnerMay: true, async () =>
+    public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
-        await services.CheckCallerAsync(context).ConfigureAwait(false);
         IMember member = services.Member;
         bool isNew = member.Options.CompatVersion >= new Version(3, 6);
         var response = new StatusResponse
@@ -102,13 +95,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 
         // Operators take any text among the errors for ill health, and may replace the member (spec 03 §4.2).
         response.Notices.AddRange(member.Warnings);
-        return response;
-    });
+        return Task.FromResult(response);
+    }
 
-    public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
-        RunAsync(context, learnerMay: false, async () =>
+    public override async Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context)
     {
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         health.SetServing(!services.Options.StopOnDefrag, "defrag is active");
         try
         {
@@ -126,24 +117,20 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         }
 
         return new DefragmentResponse();
-    });
+    }
 
-    public override Task<HashResponse> Hash(HashRequest request, ServerCallContext context) =>
-        RunAsync(context, learnerMay: false, async () =>
+    public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         using HeldDatabase copy = await HoldAsync("hash", context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         var response = new HashResponse { Header = services.Header() };
         response.Hash = await WholeHashAsync(copy, context).ConfigureAwait(false);
         services.Member.Options.Metrics.WholeHash.ObserveSince(start);
         return response;
-    });
+    }
 
-    public override Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context) =>
-        InspectAsync(context, learnerMay: false, async () =>
+    public override async Task<HashKVResponse> HashKV(HashKVRequest request, ServerCallContext context)
     {
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         Job job = services.AccountOf(context).StartJob();
         var pace = new BackgroundPace(services.Member.Keyspace, services.Member.Options.Time);
@@ -168,13 +155,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         }
 
         return response;
-    });
+    }
 
     public override async Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream,
         ServerCallContext context)
     {
-        services.CheckCall(context, learnerMay: true);
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         using HeldDatabase database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
         using var client = new SlowClient(context.CancellationToken);
@@ -215,10 +200,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             [.. what, ("took", Stopwatch.GetElapsedTime(start))]);
     }
 
-    public override Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context) =>
-        RunAsync(context, learnerMay: false, async () =>
+    public override async Task<MoveLeaderResponse> MoveLeader(MoveLeaderRequest request, ServerCallContext context)
     {
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (!services.Member.IsLeader)
         {
             throw EtcdErrors.NotLeader;
@@ -226,12 +209,10 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 
         await services.Member.MoveLeaderAsync(request.TargetID, context.CancellationToken).ConfigureAwait(false);
         return new MoveLeaderResponse();
-    });
+    }
 
-    public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
-        RunAsync(context, learnerMay: false, async () =>
+    public override async Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context)
     {
-        await services.CheckAdminAsync(context).ConfigureAwait(false);
         if (services.Member.Cluster.Version is null)
         {
             throw services.AsOfVersion(EtcdErrors.ClusterVersionNotFoundDuringDowngrade);
@@ -269,7 +250,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             Header = services.Header(),
             Version = version.ToString(2) + (services.Member.Options.CompatVersion < new Version(3, 6) ? ".0" : "")
         };
-    });
+    }
 
     private async Task<Version> ValidateDowngradeAsync(string text, ServerCallContext context)
     {
@@ -331,17 +312,5 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                 yield return hash = Crc32C.Update(Crc32C.Update(hash, cursor.Key), cursor.Value);
             }
         }
-    }
-
-    private async Task<T> InspectAsync<T>(ServerCallContext context, bool learnerMay, Func<Task<T>> call)
-    {
-        services.CheckInspection(context, learnerMay);
-        return await call().ConfigureAwait(false);
-    }
-
-    private async Task<T> RunAsync<T>(ServerCallContext context, bool learnerMay, Func<Task<T>> call)
-    {
-        services.CheckCall(context, learnerMay);
-        return await call().ConfigureAwait(false);
     }
 }

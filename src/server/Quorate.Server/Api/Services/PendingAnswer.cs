@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
+using Quorate.Auth;
 
 namespace Quorate.Server.Api.Services;
 
@@ -8,10 +9,11 @@ namespace Quorate.Server.Api.Services;
 /// returns the rest of the work, which seldom waits again. So only the outermost method of a call is suspended; suspending every
 /// layer would add a quarter to the cost of a put on a single member.
 /// </summary>
-/// <param name="Request">A read, or the proposal of a write.</param>
+/// <param name="Request">A read, the proposal of a write, or the task of a write whose caller is not known yet.</param>
 /// <param name="Start">A <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
+/// <param name="Caller">The user for whom a write was proposed.</param>
 internal readonly record struct PendingAnswer(KvService Service, object Request, ServerCallContext Context, long Start,
-    ValueTask<object> Consensus) : ICriticalNotifyCompletion
+    ValueTask<object> Consensus, AuthInfo? Caller = null) : ICriticalNotifyCompletion
 {
     public bool IsCompleted => Consensus.IsCompleted;
 

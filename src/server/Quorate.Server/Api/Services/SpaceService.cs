@@ -21,7 +21,6 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
     public override async Task<SpaceResponse> SpaceUsage(SpaceRequest request, ServerCallContext context)
     {
         IMember member = services.Member;
-        services.CheckCall(context, learnerMay: true);
         SpaceTally.Check(request);
         KeyRange whole = SpaceScan.RangeOf(request);
         List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);

@@ -4,11 +4,9 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
-using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
-using Quorate.Storage.Files;
 
 namespace Quorate.Server.Api.Services;
 
@@ -22,8 +20,6 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private const int RequestCost = 4;
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
-    private readonly LeaderLoss _leaderLoss = new(() => Task.FromResult(services.Member.LeaderId != 0),
-        services.Member.Options.ElectionTimeout, services.Member.Options.Time, services.Accounts.Supervisor);
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>
@@ -36,13 +32,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)
     {
-        CancellationToken full = services.Member.Options.Disk?.Wait.Began ?? default;
-        CancellationToken stopping = (context as ClientCall)?.Stopping ?? default;
-        using LeaderLoss.Subscription leader = CallMetadata.WantsLeader(context) ? _leaderLoss.Subscribe() : default;
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(
-            context.CancellationToken, services.Member.Divergence.Found, full, leader.Lost, stopping);
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
-        services.CheckCall(context);
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         _permissions.Add(stream, services.CertifiedNameOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
@@ -80,13 +71,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             }
         }
 
-        services.Member.Divergence.ThrowIfFound();
         throw (sending.Exception ?? requests.Exception ?? progress.Exception)?.InnerException switch
         {
-            _ when full.IsCancellationRequested => SpaceWait.StreamError,
-            _ when leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
-            _ when stopping.IsCancellationRequested =>
-                new EtcdException(StatusCode.Unavailable, EtcdErrors.ServerStopped.Message),
             { } error => error,
             _ when CallMetadata.IsOverdue(context) => new OperationCanceledException(),
             _ => EtcdErrors.WatchCanceled,

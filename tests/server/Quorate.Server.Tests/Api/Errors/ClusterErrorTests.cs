@@ -93,7 +93,7 @@ public sealed class ClusterErrorTests
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader;
         leader.IsConnected = false;
-        Check(cluster, [(2, "not a primary lessor", Call(leader, KeepAlive, new LeaseKeepAliveRequest { ID = 1 }))]);
+        Check(cluster, [(14, "etcdserver: request timed out", Call(leader, KeepAlive, new LeaseKeepAliveRequest { ID = 1 }))]);
     }
 
     /// <summary>Until all three members have started, the cluster version does not reveal the old one.</summary>

@@ -94,7 +94,6 @@ internal static class ErrorRows
             "etcdserver: request timed out",
         ]),
         (nameof(ClusterErrorTests.A_stopping_member_fails_pending_and_new_requests), ["etcdserver: server stopped"]),
-        (nameof(ClusterErrorTests.An_isolated_leader_does_not_renew_leases), ["not a primary lessor"]),
         (nameof(ClusterErrorTests.A_write_forwarded_to_a_failed_leader_times_out_with_an_error_that_names_the_leader_failure),
             ["etcdserver: request timed out, possibly due to previous leader failure"]),
         (nameof(ClusterErrorTests.A_write_on_a_briefly_disconnected_follower_times_out_with_a_connection_lost_error),

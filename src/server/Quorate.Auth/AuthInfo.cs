@@ -1,0 +1,18 @@
+using System.ComponentModel;
+
+namespace Quorate.Auth;
+
+/// <summary>An authenticated user, and the revision of the auth data with which the token was checked (spec 03 §6.6).</summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed record AuthInfo(string Username, ulong Revision)
+{
+    /// <summary>
+    /// The users and roles with which a simple token or a certificate was checked. It is null for a JWT and for the header of a
+    /// log entry, which are bound to their revision.
+    /// </summary>
+    internal AuthView? Basis { get; init; }
+
+    public bool Equals(AuthInfo? other) => Username == other?.Username && Revision == other.Revision;
+
+    public override int GetHashCode() => HashCode.Combine(Username, Revision);
+}

@@ -1,0 +1,130 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>
+/// Applies a method's row of <see cref="RpcMethod.All"/> to its calls, on every route (spec 02 §12). It checks the member's state
+/// and then the caller, runs the handler, and translates its errors.
+/// </summary>
+internal sealed class CallRules(string fullName, ServiceContext services)
+{
+    private readonly RpcMethod _method = RpcMethod.All[fullName];
+    private readonly IMember _member = services.Member;
+
+    /// <summary>
+    /// Refuses a call that this member must leave to another one. No other rule applies to Range, Put, DeleteRange and Txn, so
+    /// their routes call only this.
+    /// </summary>
+    public void CheckMember(object? request, ServerCallContext call)
+    {
+        if (!_method.Inspects)
+        {
+            _member.Divergence.ThrowIfFound();
+        }
+
+        if (_member.IsLearner && (!_method.OnLearners || request is RangeRequest { Serializable: false }))
+        {
+            throw services.AsOfVersion(EtcdErrors.NotSupportedForLearner);
+        }
+
+        if (_member.LeaderId == 0 && CallMetadata.WantsLeader(call))
+        {
+            throw EtcdErrors.NoLeader;
+        }
+    }
+
+    /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
+    public async Task<TResponse> RunAsync<TRequest, TResponse>(UnaryServerMethod<TRequest, TResponse> handler, TRequest request,
+        ServerCallContext call)
+        where TRequest : class
+        where TResponse : class
+    {
+        using EndlessCall? endless = EndlessCall.Begin(_method, services, call);
+        try
+        {
+            await AdmitAsync(request, call).ConfigureAwait(false);
+            TResponse response = await (RequestSpans.IsTraced
+                ? RequestSpans.AroundAsync((IMessage)request, () => handler(request, call))
+                : handler(request, call)).ConfigureAwait(false);
+            if (_method.Right == RpcRight.User)
+            {
+                // A report takes time, so it may contain what was written after the token was revoked.
+                await CheckCallerAsync(call).ConfigureAwait(false);
+            }
+
+            return response;
+        }
+        catch (Exception error)
+        {
+            throw ErrorTranslation.Translate(_method, endless?.Explain(error) ?? error, call);
+        }
+    }
+
+    /// <summary>Runs a streaming call. Its error is passed on without a throw, because thousands can end at once.</summary>
+    public Task RunStreamAsync(Func<Task> handler, ServerCallContext call) => OutcomeAsync(handler, call).Unwrap();
+
+    /// <summary>Returns a handler that runs another one under these rules.</summary>
+    public DuplexStreamingServerMethod<TRequest, TResponse> Around<TRequest, TResponse>(
+        DuplexStreamingServerMethod<TRequest, TResponse> handler)
+        where TRequest : class
+        where TResponse : class =>
+        (requests, responses, call) => RunStreamAsync(() => handler(requests, responses, call), call);
+
+    private async Task<Task> OutcomeAsync(Func<Task> handler, ServerCallContext call)
+    {
+        using EndlessCall? endless = EndlessCall.Begin(_method, services, call);
+        Exception? error;
+        try
+        {
+            await AdmitAsync(null, call).ConfigureAwait(false);
+            Task handling = handler();
+            await handling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            error = TaskErrors.Of(handling);
+        }
+        catch (Exception refusal)
+        {
+            error = refusal;
+        }
+
+        error = endless?.Explain(error) ?? error;
+        return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
+    }
+
+    private async ValueTask AdmitAsync(object? request, ServerCallContext call)
+    {
+        CheckMember(request, call);
+        if (_method.CatchesUp)
+        {
+            await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        }
+
+        await CheckCallerAsync(call).ConfigureAwait(false);
+    }
+
+    private async ValueTask CheckCallerAsync(ServerCallContext call)
+    {
+        if (_method.Right is RpcRight.Anyone or RpcRight.PerRequest || !_member.Auth.IsEnabled)
+        {
+            return;
+        }
+
+        AuthInfo? caller = await services.CallerAsync(call).ConfigureAwait(false);
+        switch (_method.Right)
+        {
+            case RpcRight.Login:
+                _member.Auth.CheckCaller(caller);
+                break;
+            case RpcRight.User:
+                _member.Auth.CheckUser(caller);
+                break;
+            default:
+                _member.Auth.CheckAdmin(caller);
+                break;
+        }
+    }
+}

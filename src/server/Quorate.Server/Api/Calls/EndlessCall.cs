@@ -1,0 +1,74 @@
+using Grpc.Core;
+using Quorate.Http.Callers;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Storage.Files;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>
+/// Ends a call that has no end of its own when its client should move to another member. The handler sees only that the call's
+/// token is cancelled, and the client gets the reason with the code UNAVAILABLE.
+/// </summary>
+internal sealed class EndlessCall : IDisposable
+{
+    private readonly ServiceContext _services;
+    private readonly ClientCall _call;
+    private readonly CancellationToken _diverged;
+    private readonly CancellationToken _diskFull;
+    private readonly CancellationToken _stopping;
+    private readonly LeaderLoss.Subscription _leader;
+    private readonly CancellationTokenSource _ended;
+
+    private EndlessCall(RpcMethod method, ServiceContext services, ClientCall call)
+    {
+        (_services, _call) = (services, call);
+        _diverged = method.Inspects ? default : services.Member.Divergence.Found;
+
+        // A member that waits for disk space sends no events, but it can still forward renewals.
+        if (method is { Effect: RpcEffect.Read, Inspects: false } && services.Member.Options.Disk is { } disk)
+        {
+            _diskFull = disk.Wait.Began;
+        }
+
+        // An HTTP/2 connection tells its calls after it has sent GOAWAY, so that their clients do not retry on it.
+        bool followsConnection = call is GrpcCall { Stream: Http2Stream } && !services.Stopping.IsCancellationRequested;
+        _stopping = followsConnection ? call.Stopping : services.Stopping;
+
+        // As in etcd, a call that waits for a lock keeps its place while there is no leader.
+        _leader = method.IsLasting && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(
+            call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost);
+        call.TokenOverride = _ended.Token;
+        Count(1);
+    }
+
+    /// <summary>Returns null for a method whose calls end by themselves.</summary>
+    public static EndlessCall? Begin(RpcMethod method, ServiceContext services, ServerCallContext call) =>
+        method.IsEndless && call is ClientCall client ? new EndlessCall(method, services, client) : null;
+
+    /// <summary>Returns why the member has ended the call; null if it has not.</summary>
+    /// <param name="error">What the handler has thrown, if anything.</param>
+    public EtcdException? Explain(Exception? error) => error switch
+    {
+        EtcdException { Code: not StatusCode.Cancelled } => null,
+        _ when _diverged.IsCancellationRequested => _services.Member.Divergence.Error,
+        _ when _diskFull.IsCancellationRequested => SpaceWait.StreamError,
+        _ when _leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
+        _ when _stopping.IsCancellationRequested => EtcdErrors.ServerStopped,
+        _ => null,
+    };
+
+    public void Dispose()
+    {
+        // If the handler has succeeded, its response must still be sent.
+        _call.TokenOverride = default;
+        _ended.Dispose();
+        _leader.Dispose();
+        Count(-1);
+    }
+
+    /// <summary>A stopping server waits for the handler. gRPC counts its own calls, until their status is sent.</summary>
+    private void Count(int change) => _services.CountEndless(_call is GrpcCall ? 0 : change);
+}
