@@ -24,6 +24,7 @@ jobs:
       matrix:
         check:
           - simulation
+          - locks
           - failing-calls
           - planted-bugs
           - client
