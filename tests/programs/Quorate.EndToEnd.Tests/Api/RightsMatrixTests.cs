@@ -9,7 +9,6 @@ namespace Quorate.EndToEnd.Tests.Api;
 /// <summary>
 /// Calls every method on every route as every kind of user, and compares with Go etcd if it is installed.
 /// </summary>
-[Long]
 public sealed class RightsMatrixTests(ITestOutputHelper output)
 {
     private const string EmptyUser = "etcdserver: user name is empty";

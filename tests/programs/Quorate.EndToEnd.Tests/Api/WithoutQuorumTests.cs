@@ -7,7 +7,6 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Api;
 
 /// <summary>The responses of a member that has lost its quorum, and of a learner (spec 02 §8, §12, 03 §3.5).</summary>
-[Long]
 public sealed class WithoutQuorumTests
 {
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("a");

@@ -7,7 +7,6 @@ namespace Quorate.EndToEnd.Tests.Backups;
 /// Tests backup and restore under random changes and faults. QUORATE_FIRST_SEED sets the first seed, QUORATE_SEEDS the number of
 /// seeds, and QUORATE_STEPS the number of steps per seed.
 /// </summary>
-[Long]
 public sealed class RandomBackupTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;

@@ -13,14 +13,9 @@ namespace Quorate.EndToEnd.Tests.Certificates;
 /// Presents valid and invalid TLS certificates to the server, the tools, the gRPC proxy and the client library. The tests run
 /// against Go etcd if it is installed, to confirm that it accepts and rejects the same certificates.
 /// </summary>
-[Long]
 public sealed class CertificateTableTests : IDisposable
 {
     private const string NoAlert = "closed without an alert";
-
-    /// <summary>Loading the system's CAs takes most of the time of a short-lived program, and none of them signs here.</summary>
-    private static readonly Dictionary<string, string> s_noSystemCas =
-        new() { ["SSL_CERT_FILE"] = "/dev/null", ["SSL_CERT_DIR"] = "/dev/null" };
 
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-certificates-").FullName;
     private readonly Host _host = Host.Loopback();
@@ -75,7 +70,7 @@ public sealed class CertificateTableTests : IDisposable
         {
             await using RunningProgram running = RunningProgram.Start(Programs.Etcdutl,
                 ["backup", "run", "--to", Path.Combine(_directory, $"backup{probe.Address.Port}"), $"--endpoints={probe.Url}",
-                    $"--cacert={AuthorityFile}"], environment: s_noSystemCas);
+                    $"--cacert={AuthorityFile}"]);
             await probe.IsAcceptedAsync();
         }
     });
@@ -103,7 +98,7 @@ public sealed class CertificateTableTests : IDisposable
     {
         await using RunningProgram proxy = RunningProgram.Start(Programs.Etcd,
             ["grpc-proxy", "start", $"--listen-addr={_host.Address}:2379", $"--cacert={AuthorityFile}",
-                $"--endpoints={string.Join(',', probes.Select(probe => probe.Url))}"], environment: s_noSystemCas);
+                $"--endpoints={string.Join(',', probes.Select(probe => probe.Url))}"]);
         Task all = Task.WhenAll(probes.Select(probe => probe.IsAcceptedAsync()));
         while (!all.IsCompleted)
         {

@@ -7,7 +7,6 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// Uses the client library against Quorate or Go etcd while members are killed and restarted in turn. A watch must deliver
 /// every event once, the cache must match the store, no lease may expire, and a lock must have one holder at a time.
 /// </summary>
-[Long]
 public sealed class ClientFailoverTests
 {
     private const int Rounds = 3;

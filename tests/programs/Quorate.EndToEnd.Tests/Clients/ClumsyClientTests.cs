@@ -12,7 +12,6 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// Runs misbehaving clients that stall, cancel or send too much, while a normal client writes. No put may fail, no election
 /// may occur, and each member must stay within 1 GB of memory. Latencies are printed but not asserted.
 /// </summary>
-[Long]
 public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClassFixture<ClumsyClientTests.Running>
 {
     private const string Range = "/etcdserverpb.KV/Range";

@@ -45,7 +45,6 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    [Long]
     public async Task Etcdctl_commands_work_when_etcdctl_proxy_and_server_are_all_from_Quorate()
     {
         string[] session = await RunSessionAsync(Programs.Etcd, Programs.Etcd, Programs.Etcdctl);
@@ -54,7 +53,6 @@ public sealed partial class GrpcProxyTests
     }
 
     [Fact]
-    [Long]
     public async Task Watches_coalesced_by_the_proxy_receive_every_event_even_if_a_member_crashes()
     {
         const int Watchers = 40, Changes = 30;
@@ -188,7 +186,6 @@ public sealed partial class GrpcProxyTests
     /// every two hours.
     /// </summary>
     [Fact]
-    [Long]
     public async Task The_proxy_disconnects_a_client_that_sends_keepalive_pings_too_often()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

@@ -11,7 +11,6 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// Sends each kind of large call over each protocol to a member and a proxy that have 256 MiB of memory each. Many calls run at
 /// once, and nobody reads their responses, which together exceed that memory.
 /// </summary>
-[Long]
 public sealed class HeavyCallTests(HeavyCallTests.SmallServers servers) : IClassFixture<HeavyCallTests.SmallServers>
 {
     private const string Used = "quorate_memory_budget_used_bytes";

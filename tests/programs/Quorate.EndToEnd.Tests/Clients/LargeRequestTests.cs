@@ -9,7 +9,6 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// Sends gRPC requests larger than the HTTP/2 flow-control window. Large JSON requests are tested in
 /// <see cref="ReverseProxyTests"/>.
 /// </summary>
-[Long]
 public sealed class LargeRequestTests
 {
     [Theory]

@@ -10,7 +10,6 @@ public sealed class BackupTests : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Theory]
-    [Long]
     [InlineData("")]
     [GoReleases]
     public async Task A_continuous_backup_keeps_recording_across_cluster_restarts_compactions_and_restores(string release)

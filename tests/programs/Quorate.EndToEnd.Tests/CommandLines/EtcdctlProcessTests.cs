@@ -137,7 +137,6 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    [Long]
     public async Task Make_mirror_with_the_rev_flag_does_not_strip_the_prefix_from_mirrored_keys()
     {
         await member.Ctl.RunAsync("put", "kept/a", "not to be touched");
@@ -188,7 +187,6 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
-    [Long]
     public async Task Make_mirror_replicates_both_the_existing_keys_and_later_changes_under_a_prefix()
     {
         await member.Ctl.RunAsync("put", "from/1", "a");

@@ -6,7 +6,6 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// <summary>
 /// Tests etcdctl's advice on membership problems. Each test checks the printed message and then follows the advice.
 /// </summary>
-[Long]
 public sealed partial class MemberAdviceTests
 {
     private const string LongTimeout = "--command-timeout=60s";

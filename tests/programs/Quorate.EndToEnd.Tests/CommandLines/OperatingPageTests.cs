@@ -10,7 +10,6 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// Runs the commands in docs/operations against a cluster that has the problem that their section describes. The tests change
 /// only addresses and paths. The commands for the Debian package are tested by .ci/installed instead.
 /// </summary>
-[Long]
 public sealed partial class OperatingPageTests : IDisposable
 {
     /// <summary>

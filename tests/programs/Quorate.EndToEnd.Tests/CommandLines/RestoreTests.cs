@@ -33,7 +33,6 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     }
 
     [Fact]
-    [Long]
     public async Task A_restored_member_and_its_old_cluster_do_not_start_beside_each_other_although_they_cannot_log_in()
     {
         const string LongTimeout = "--command-timeout=60s";

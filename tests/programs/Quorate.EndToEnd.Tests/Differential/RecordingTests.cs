@@ -13,7 +13,6 @@ namespace Quorate.EndToEnd.Tests.Differential;
 /// Compares Quorate's responses with recorded responses of Go etcd, so Go etcd need not be installed. README.md in this folder
 /// explains how to record and replay.
 /// </summary>
-[Long]
 public sealed class RecordingTests(ITestOutputHelper output)
 {
     private const string Flag = "--unsafe-no-fsync";

@@ -11,7 +11,6 @@ public sealed class DistantMembersTests
     private const int BaseTtl = 1000;
 
     [Fact]
-    [Long]
     public async Task One_stream_renews_many_leases_at_any_member()
     {
         await using TestCluster cluster = await StartAsync([Programs.Etcd, Programs.Etcd]);

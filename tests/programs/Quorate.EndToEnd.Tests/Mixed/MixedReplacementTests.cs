@@ -23,7 +23,7 @@ public sealed class MixedReplacementTests
         await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd, go.Etcd, go.Etcd]);
         ClusterMember[] serving = [.. cluster.Members];
         long first = await RevisionAsync(cluster.Members[0]) + 1;
-        await using var load = new WriteLoad(serving, Writers, pause: TestSize.Of(usual: 20, full: 0));
+        await using var load = new WriteLoad(serving, Writers);
         RecordedWatch[] watches =
             [.. Enumerable.Range(0, Watchers).Select(number => new RecordedWatch(() => serving, first, number))];
         await using LiveLeases leases = await LiveLeases.GrantAsync(() => serving, Leases);

@@ -5,7 +5,6 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// <summary>
 /// Members started with --join are added, lose their disks and are replaced, while clients write through all members.
 /// </summary>
-[Long]
 public sealed class JoinUnderLoadTests : IAsyncDisposable
 {
     private readonly TestCluster _cluster = new();

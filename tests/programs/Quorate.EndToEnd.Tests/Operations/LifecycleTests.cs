@@ -61,7 +61,6 @@ public sealed class LifecycleTests
     }
 
     [Fact]
-    [Long]
     public async Task A_leader_transfers_leadership_when_it_shuts_down()
     {
         // With the default election timeout, a busy machine could cause a leader change before the test stops the leader.

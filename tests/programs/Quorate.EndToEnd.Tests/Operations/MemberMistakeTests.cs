@@ -7,7 +7,6 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// Each test makes an operator's mistake with cluster membership, checks the resulting error or log message, and applies the fix
 /// that the message suggests.
 /// </summary>
-[Long]
 public sealed class MemberMistakeTests
 {
     [Fact]

@@ -80,7 +80,6 @@ public sealed class OperatorHabitTests
 
     /// <summary>A machine that was rolled back, for example to a VM snapshot, has lost entries that it acknowledged.</summary>
     [Fact]
-    [Long]
     public async Task A_member_exits_with_recovery_advice_if_its_data_directory_was_replaced_by_an_older_copy()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
@@ -122,7 +121,6 @@ public sealed class OperatorHabitTests
             StringComparison.Ordinal);
 
     [Fact]
-    [Long]
     public async Task The_gRPC_proxy_logs_the_member_endpoints_that_it_discovers_by_auto_sync()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);

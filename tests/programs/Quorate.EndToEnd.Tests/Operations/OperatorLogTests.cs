@@ -8,7 +8,6 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// <summary>
 /// Checks the log messages that operators and their tools rely on, and the order of their fields (spec 06 §13).
 /// </summary>
-[Long]
 public sealed class OperatorLogTests
 {
     private const string Size = "current-db-size-bytes,current-db-size,current-db-size-in-use-bytes,current-db-size-in-use";

@@ -8,13 +8,12 @@ namespace Quorate.EndToEnd.Tests.Operations;
 /// Upgrades a cluster and its backup from the programs in the folder QUORATE_PREVIOUS, and rolls both back. .ci/upgrade sets that
 /// variable. Without it both sides are this build, which tests rolling restarts.
 /// </summary>
-[Long]
 public sealed class UpgradeTests : IDisposable
 {
     private const string Password = "secret";
     private const string AsRoot = $"--user=root:{Password}";
     private const string Prefix = "app/";
-    private const int WritesPerStep = 100;
+    private const int WritesPerStep = 30;
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("quorate-upgrade-");
 
@@ -132,7 +131,7 @@ public sealed class UpgradeTests : IDisposable
         await using EtcdClient client = Connect(member, "app");
 
         // The pace keeps the data small, however long a step takes.
-        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(4));
+        using var pace = new PeriodicTimer(TimeSpan.FromMilliseconds(20));
         for (int number = 0; !stop.IsCancellationRequested; number++)
         {
             string key = $"{Prefix}{member.Name}/{number}";

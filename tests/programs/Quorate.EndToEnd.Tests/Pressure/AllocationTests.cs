@@ -18,7 +18,6 @@ public sealed class AllocationTests
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("key");
 
     [Theory]
-    [Long]
     [InlineData("put", 256, false, 6700)]
     [InlineData("put", 256, true, 7150)]
     [InlineData("put", 15_000, false, 56_000)]

@@ -62,6 +62,7 @@ public sealed class RandomWriters : IAsyncDisposable
 
                 await ChangeAsync(connection.Kv, random, puts);
                 Interlocked.Increment(ref _answered);
+                await Task.Delay(TestSize.Of(usual: 10, full: 0));
             }
             catch (RpcException)
             {

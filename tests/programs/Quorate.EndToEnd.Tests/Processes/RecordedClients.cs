@@ -28,9 +28,10 @@ public sealed class RecordedClients : IAsyncDisposable
 
     /// <param name="members">Returns the current members; called for every request.</param>
     /// <param name="pause">Milliseconds between a client's calls, which leave processor time for the members.</param>
-    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix, int pause = 3)
+    public RecordedClients(Func<IReadOnlyList<ClusterMember>> members, int clients = 6, string prefix = Prefix,
+        int? pause = null)
     {
-        _pause = pause;
+        _pause = pause ?? TestSize.Of(usual: 20, full: 3);
         _prefix = prefix;
         _members = members;
         _clients = [.. Enumerable.Range(0, clients).Select(number => Task.Run(() => RunAsync(number)))];

@@ -17,9 +17,13 @@ public sealed class WriteLoad : IAsyncDisposable
     private long _longestPause;
     private long _measuredSince;
 
-    /// <param name="pause">The milliseconds that a writer waits after each acknowledged put.</param>
-    public WriteLoad(ClusterMember[] members, int writers = 4, string prefix = "w", int pause = 0)
+    /// <param name="floods">
+    /// Whether puts are always in flight, as a kill needs. Otherwise the writers pause, except at full size, and leave the
+    /// processors to other tests.
+    /// </param>
+    public WriteLoad(ClusterMember[] members, int writers = 4, string prefix = "w", bool floods = false)
     {
+        int pause = floods ? 0 : TestSize.Of(usual: 20, full: 0);
         _members = members;
         Prefix = prefix;
         _writers = [.. Enumerable.Range(0, writers).Select(number => Task.Run(() => WriteAsync(number, pause)))];

@@ -119,7 +119,6 @@ public sealed class BadInputTests
     }
 
     [Fact]
-    [Long]
     public async Task A_removed_member_exits_when_it_is_restarted()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);

@@ -9,7 +9,6 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>A member detects a corrupt database before serving data from it, and either repairs it or logs a remedy.</summary>
-[Long]
 public sealed class DamagedFilesTests
 {
     private const string Mark = "a value that is easy to find in a file";

@@ -5,7 +5,6 @@ using Quorate.Protocol;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>Kills leaders with SIGKILL. QUORATE_LEADER_KILLS sets how many leaders are killed while clients write.</summary>
-[Long]
 public sealed class FailoverTests
 {
     [Fact]
@@ -31,7 +30,7 @@ public sealed class FailoverTests
     {
         int kills = int.TryParse(Environment.GetEnvironmentVariable("QUORATE_LEADER_KILLS"), out int number) ? number : 3;
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
-        await using var load = new WriteLoad([.. cluster.Members]);
+        await using var load = new WriteLoad([.. cluster.Members], floods: true);
         for (int round = 0; round < kills; round++)
         {
             ClusterMember leader = await cluster.LeaderAsync();

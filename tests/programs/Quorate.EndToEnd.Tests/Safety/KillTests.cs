@@ -6,7 +6,6 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// Kills members with SIGKILL under write load. No acknowledged write may be lost, and all members must report the same hash of
 /// their keys.
 /// </summary>
-[Long]
 public sealed class KillTests
 {
     /// <param name="snapshotCount">With 50, a restarted member catches up from a snapshot; with 10,000, from the log.</param>
@@ -17,7 +16,7 @@ public sealed class KillTests
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             $"--snapshot-count={snapshotCount}", "--heartbeat-interval=50", "--election-timeout=500");
-        await using var load = new WriteLoad([.. cluster.Members]);
+        await using var load = new WriteLoad([.. cluster.Members], floods: true);
         for (int round = 0; round < TestSize.Of(usual: 4, full: 10); round++)
         {
             await load.MoreAsync(100);
@@ -42,7 +41,7 @@ public sealed class KillTests
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--snapshot-count=100");
         ClusterMember member = cluster.Members[0];
-        await using var load = new WriteLoad([member]);
+        await using var load = new WriteLoad([member], floods: true);
         var random = new Random(1);
         for (int round = 0; round < TestSize.Of(usual: 20, full: 50); round++)
         {

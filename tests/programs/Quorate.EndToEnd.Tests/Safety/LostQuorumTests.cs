@@ -3,7 +3,6 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>Runs "etcdutl check" and "etcdutl recover" on the surviving data directories of a cluster.</summary>
-[Long]
 public sealed class LostQuorumTests
 {
     private const int Keys = 5;

@@ -4,7 +4,6 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>Runs "etcdutl recover" on unusual data directories, and then runs the commands that it prints.</summary>
-[Long]
 public sealed class RecoveryTests : IAsyncDisposable
 {
     private const int Stop = 19;

@@ -4,7 +4,6 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Safety;
 
 /// <summary>A member is added with a peer URL that points to an unrelated web server.</summary>
-[Long]
 public sealed class StrangerTests
 {
     /// <summary>Also checks that the cluster keeps accepting writes.</summary>

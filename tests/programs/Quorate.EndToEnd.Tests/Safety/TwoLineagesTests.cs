@@ -6,7 +6,6 @@ namespace Quorate.EndToEnd.Tests.Safety;
 /// Two clusters with different data can have the same cluster and member IDs, because IDs derive only from flags. Quorate tells
 /// them apart by a history ID in the file member/history, and must never let their members form one cluster.
 /// </summary>
-[Long]
 public sealed class TwoLineagesTests
 {
     private const string Refused = "refused a member with the same cluster ID but a different lineage";

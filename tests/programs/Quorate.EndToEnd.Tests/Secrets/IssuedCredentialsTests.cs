@@ -4,7 +4,6 @@ using Quorate.Transport.Issuing;
 namespace Quorate.EndToEnd.Tests.Secrets;
 
 /// <summary>A nightly job and a proxy, which have issued credentials but not the secret.</summary>
-[Long]
 public sealed class IssuedCredentialsTests : IAsyncDisposable
 {
     private readonly SecretCluster _cluster = new("https");

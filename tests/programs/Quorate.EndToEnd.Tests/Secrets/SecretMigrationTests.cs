@@ -5,7 +5,6 @@ using Quorate.Server.Tests.Security;
 namespace Quorate.EndToEnd.Tests.Secrets;
 
 /// <summary>The ways to and from a cluster secret in docs/operations/securing.md other than "cluster init".</summary>
-[Long]
 public sealed class SecretMigrationTests
 {
     private readonly List<string> _keys = [];

@@ -3,7 +3,6 @@ using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
-[Long]
 public sealed class SocketPeersTests
 {
     [Fact]

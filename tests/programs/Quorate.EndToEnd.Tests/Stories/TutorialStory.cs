@@ -12,7 +12,6 @@ public sealed class TutorialStory : IDisposable
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]
-    [Long]
     public async Task The_commands_of_the_tutorial_print_what_it_shows()
     {
         string page = (await File.ReadAllTextAsync(OperatorFilesTests.InRepository("docs/start/tutorial.md")))

@@ -183,12 +183,9 @@ internal sealed class Deployment(NamespaceNetwork network, string folder, Action
     private string[] ClientFlags(string name) =>
         [$"--cacert={_authority.CaFile}", $"--cert={folder}/{name}.crt", $"--key={folder}/{name}.key"];
 
-    private Dictionary<string, string> SetVariables(Dictionary<string, string> variables, int heap)
+    private static Dictionary<string, string> SetVariables(Dictionary<string, string> variables, int heap)
     {
         variables["DOTNET_GCHeapHardLimit"] = $"{heap << 20:x}";
-
-        // Reading the system's CAs would take most of the time of a start.
-        (variables["SSL_CERT_FILE"], variables["SSL_CERT_DIR"]) = (_authority.CaFile, $"{folder}/none");
         return variables;
     }
 
