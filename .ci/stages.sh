@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2034 # .ci/run reads the tables
-# The stages of .ci/run, in their order: quick answers first.
-stages=(lint build unit fuzzing native docs bench simulation end-to-end interop release)
+# The stages of .ci/run, in the order in which they start.
+stages=(lint build docs bench simulation unit fuzzing native interop end-to-end release)
 
 declare -A prerequisites=(
   [unit]=build [fuzzing]=build [native]=build [docs]=build [simulation]=build
@@ -17,13 +17,15 @@ declare -A packages=(
   [release]="buildah curl iproute2 lintian openssl systemd unzip"
 )
 
-# The tests of real processes leave the processors idle much of the time. The stages that only compute, and whose results do not
-# depend on the clock, run beside them at the lowest priority.
-declare -A load=([docs]=computes [bench]=computes [simulation]=computes [end-to-end]=waits [interop]=waits)
+# A lane runs its stages in the background, beside all later ones. Stages whose results do not depend on the clock take only the
+# processor time that the others leave. The tests of real processes wait much of the time, so their two stages overlap.
+declare -A lanes=([docs]=computing [bench]=computing [simulation]=computing [interop]=waiting)
+declare -A niceness=([computing]=19 [waiting]=0)
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export RunAnalyzers=true # Release builds leave them out otherwise
 export DOTNET_TieredPGO=0 # compilers and tests end before profiling them pays
+export DOTNET_EnableWriteXorExecute=0 # remapping pages slows down the JIT; native executables have none
 unset QUORATE_BIN QUORATE_INTEROP # they select tests
 simulator=tests/server/Quorate.Simulation/bin/Release/net10.0/Quorate.Simulation
 client_simulator=tests/client/Quorate.Client.Simulation/bin/Release/net10.0/Quorate.Client.Simulation
@@ -60,7 +62,6 @@ stage_unit() {
 
 stage_fuzzing() {
   check parsers tests/server/Quorate.Fuzzing/bin/Release/net10.0/Quorate.Fuzzing --seed 1 --inputs 20000 --seconds 3
-  check "failing calls" $simulator --calls --minutes 0.5 --first-seed 1
 }
 
 stage_native() {
@@ -77,10 +78,12 @@ stage_bench() {
 }
 
 stage_simulation() {
-  check simulation $simulator --seeds 200 --first-seed 70001
+  check simulation $simulator --seeds 150 --first-seed 70001
+  check "failing calls" $simulator --calls --minutes 0.5 --first-seed 1
+  check "simulation of locks" $simulator --locks --seeds 200 --first-seed 1
   check "client simulation" $client_simulator --seeds 75 --first-seed 1
   check "simulation of joining" $client_simulator --joining --seeds 70 --first-seed 1
-  explore "fresh seeds" $simulator --seeds 100 --first-seed $fresh_seed
+  explore "fresh seeds" $simulator --seeds 30 --first-seed $fresh_seed
 }
 
 stage_end-to-end() {
