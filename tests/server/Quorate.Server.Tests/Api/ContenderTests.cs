@@ -53,11 +53,12 @@ public sealed class ContenderTests : IDisposable
     [Fact]
     public async Task A_waiter_whose_key_is_deleted_fails_and_does_not_return_to_the_queue()
     {
-        Task<long> call = await QueueAsync(_one);
+        Task<long> call = await QueueAsync(_one), repeated = await QueueAsync(_other);
 
         Delete(Key);
 
         await AssertFailsAsync(call, EtcdErrorKind.SessionExpired);
+        await AssertFailsAsync(repeated, EtcdErrorKind.SessionExpired);
         Assert.Null(ReadKey());
     }
 
@@ -94,7 +95,6 @@ public sealed class ContenderTests : IDisposable
     [InlineData(false, false, false)]
     [InlineData(true, true, false)]
     [InlineData(true, false, true)]
-    [InlineData(false, true, true)]
     public async Task One_of_two_calls_with_a_lease_succeeds_although_the_other_is_cancelled(bool isCampaign, bool atOtherMember,
         bool cancelsLater)
     {
@@ -103,12 +103,20 @@ public sealed class ContenderTests : IDisposable
         Task<long> later = await QueueAsync(atOtherMember ? _other : _one, isCampaign, cancelsLater ? _cancel.Token : default);
 
         await CancelAsync(cancelsLater ? later : earlier);
-        await SettleUntilAsync(() => ReadKey() is not null);
         Delete("q/holder");
         await FinishAsync(cancelsLater ? earlier : later);
 
-        // Only another member cannot know of the earlier call, which then has to enter again.
-        Assert.Equal(atOtherMember && cancelsLater ? place + 3 : place, ReadKey()!.CreateRevision);
+        Assert.Equal(place, ReadKey()!.CreateRevision);
+    }
+
+    [Fact]
+    public async Task A_candidate_whose_key_another_member_has_removed_is_not_elected()
+    {
+        Task<long> earlier = await QueueAsync(_one, isCampaign: true);
+
+        await CancelAsync(await QueueAsync(_other, isCampaign: true, _cancel.Token));
+
+        await AssertFailsAsync(earlier, EtcdErrorKind.SessionExpired);
     }
 
     [Theory]

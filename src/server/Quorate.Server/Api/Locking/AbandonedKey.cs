@@ -26,7 +26,8 @@ internal sealed record AbandonedKey(QueueEntry Last, long Writes)
     /// Every call writes the key when it enters, on whichever member. So if the key is unchanged since <see cref="Last"/>, no
     /// later call uses it. If the failed calls made all of its writes, no earlier call does either. Otherwise an earlier call may
     /// have succeeded, and the key is deleted only while an older one exists, which proves that it never held the lock. The log
-    /// evaluates these conditions, so the transaction is safe however late and however often it arrives.
+    /// evaluates these conditions, so the transaction is safe however late and however often it arrives. An earlier call that
+    /// still waits at another member then fails. Keeping the key for it would block the queue whenever that member has crashed.
     /// </remarks>
     public TxnRequest Removal(LockQueue queue, ByteString key)
     {

@@ -26,9 +26,6 @@ internal sealed class Contender
     private QueueEntry? _entry;
     private bool _hasGrantedLease;
 
-    /// <summary>Whether another call has written the key since <see cref="_entry"/>.</summary>
-    private bool _sharesKey;
-
     /// <param name="lease">The caller's lease; 0 to grant a new one.</param>
     public Contender(ServiceContext services, ContenderTable table, ByteString name, long lease, ServerCallContext call)
     {
@@ -56,20 +53,11 @@ internal sealed class Contender
         try
         {
             await GrantLeaseAsync(caller).ConfigureAwait(false);
-            while (true)
-            {
-                (_entry, _sharesKey) = (await EnterAsync(caller).ConfigureAwait(false), false);
-                if (await WaitAsync(_entry).ConfigureAwait(false) is { } heldAt)
-                {
-                    _call.CancellationToken.ThrowIfCancellationRequested();
-                    _table.Leave(Key, failed: null);
-                    return (_entry, heldAt);
-                }
-
-                caller = await MayEnterAgainAsync(_entry).ConfigureAwait(false)
-                    ? await AuthorizeAsync().ConfigureAwait(false)
-                    : throw EtcdErrors.SessionExpired;
-            }
+            _entry = await EnterAsync(caller).ConfigureAwait(false);
+            long heldAt = await WaitAsync(_entry).ConfigureAwait(false);
+            _call.CancellationToken.ThrowIfCancellationRequested();
+            _table.Leave(Key, failed: null);
+            return (_entry, heldAt);
         }
         catch
         {
@@ -134,44 +122,39 @@ internal sealed class Contender
         return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
     }
 
-    /// <summary>Returns a revision at which the entry held the lock; null if its key is gone.</summary>
+    /// <summary>Returns a revision at which the entry held the lock.</summary>
     /// <remarks>
     /// Once the older keys are gone, none can appear, so local reads may establish that. But this member may lag, and the lease
     /// may have ended long ago. A call that had to wait therefore passes a read barrier before it last checks its key. Whether it
     /// had to wait is decided at the revision of its entry: a lagging member applies many entries at once, so a later read may
     /// already show a free lock. If the lock was free at that revision, the entry's own commit is the confirmation.
     /// </remarks>
-    private async Task<long?> WaitAsync(QueueEntry entry)
+    private async Task<long> WaitAsync(QueueEntry entry)
     {
         (KeyValue? predecessor, long readAt) =
             await _queue.ReadPredecessorAsync(entry.Created, entry.Revision).ConfigureAwait(false);
         if (predecessor is null && readAt == entry.Revision)
         {
-            return await FindKeyAsync(entry).ConfigureAwait(false) is null ? null : entry.Revision;
+            await RequireKeyAsync(entry).ConfigureAwait(false);
+            return entry.Revision;
         }
 
         for (long foundAt = entry.Revision; predecessor is not null;)
         {
             await WaitForDeletionAsync(predecessor.Key, foundAt).ConfigureAwait(false);
-            if (await FindKeyAsync(entry).ConfigureAwait(false) is not { } revision)
-            {
-                return null;
-            }
-
-            foundAt = revision;
+            foundAt = await RequireKeyAsync(entry).ConfigureAwait(false);
             (predecessor, _) = await _queue.ReadPredecessorAsync(entry.Created, LockQueue.Current).ConfigureAwait(false);
         }
 
         await RetryAsync(() => _services.ReadBarrierAsync(_call.CancellationToken)).ConfigureAwait(false);
-        return await FindKeyAsync(entry).ConfigureAwait(false);
+        return await RequireKeyAsync(entry).ConfigureAwait(false);
     }
 
-    /// <summary>Returns this member's revision if the key still has its place there; otherwise null.</summary>
-    private async Task<long?> FindKeyAsync(QueueEntry entry)
+    /// <summary>Returns this member's revision if the key still has its place there; otherwise throws.</summary>
+    private async Task<long> RequireKeyAsync(QueueEntry entry)
     {
         (KeyValue? own, long revision) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
-        _sharesKey |= own?.ModRevision > entry.Revision;
-        return own?.CreateRevision == entry.Created ? revision : null;
+        return own?.CreateRevision == entry.Created ? revision : throw EtcdErrors.SessionExpired;
     }
 
     /// <summary>Waits until the call's key or its predecessor may have been deleted. Both existed at the revision.</summary>
@@ -180,24 +163,12 @@ internal sealed class Contender
         using WatchStream stream = _queue.Watch(revision, user: null, new() { Key = Key }, new() { Key = predecessor });
         while (await _queue.NextEventsAsync(stream).ConfigureAwait(false) is { } events)
         {
-            foreach (WatchEvent change in events.Where(change => change.Revision > revision))
+            if (events.Any(change => change.Change.IsDelete))
             {
-                if (change.Change.IsDelete)
-                {
-                    return;
-                }
-
-                _sharesKey |= Key.Span.SequenceEqual(change.Change.Key);
+                return;
             }
         }
     }
-
-    /// <summary>
-    /// Whether a later call with the same lease seems to have removed the key as it failed. Its member cannot know that this call
-    /// still waits. An older key must exist, or else the other call may have held the lock and released it on purpose.
-    /// </summary>
-    private async Task<bool> MayEnterAgainAsync(QueueEntry entry) => _sharesKey && Member.Leases.Exists(Lease)
-        && (await _queue.ReadPredecessorAsync(entry.Created, LockQueue.Current).ConfigureAwait(false)).Pair is not null;
 
     /// <summary>Removes the key, or the whole lease if the caller does not know it, so that the queue moves on.</summary>
     private async Task WithdrawAsync()
