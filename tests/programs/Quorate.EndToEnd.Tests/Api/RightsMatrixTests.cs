@@ -1,6 +1,5 @@
 using System.Text;
 using Google.Protobuf;
-using Quorate.EndToEnd.Tests.Differential;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
 

@@ -40,6 +40,9 @@ internal sealed partial record GoEtcd(string Etcd, Version Version, Version Comp
     /// <summary>The flag with which a Quorate member writes only what this release can read.</summary>
     public string CompatFlag => $"--compat-version={Minor}";
 
+    /// <summary>The flags of a Quorate member whose snapshots this release restores. 3.6 checks the storage version.</summary>
+    public string[] SnapshotFlags => Version.Minor < 6 ? [] : [CompatFlag];
+
     /// <summary>The flag that accepts peers from addresses that their certificates do not name (spec 06 §6.4).</summary>
     public string SkipPeerSanFlag => $"--{(Version.Minor < 6 ? "experimental-" : "")}peer-skip-client-san-verification";
 

@@ -99,7 +99,8 @@ public sealed class TwoLineagesTests
     public async Task A_member_that_was_left_out_of_a_snapshot_restore_does_not_bring_back_the_old_data(string release)
     {
         string restore = release.Length == 0 ? Programs.Etcdutl : GoEtcd.Of(release).SnapshotTool;
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
+            release.Length == 0 ? [] : GoEtcd.Of(release).SnapshotFlags);
         Ctl ctl = Ctl.To(cluster.Members[0]);
         string snapshot = $"{cluster.Members[0].DataDirectory}.db";
         await ctl.RunAsync("put", "key", "good");
@@ -231,7 +232,8 @@ public sealed class TwoLineagesTests
     public async Task A_cluster_starts_from_a_snapshot_restored_by_Go_etcd(string release)
     {
         string restore = GoEtcd.Of(release).SnapshotTool;
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd],
+            GoEtcd.Of(release).SnapshotFlags);
         await RestoreAllAsync(restore, cluster);
 
         cluster.Members.ForEach(member => member.Restart());
