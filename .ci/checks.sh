@@ -34,7 +34,7 @@ print_totals() { # fails if anything failed
 
 timed() { # timed NAME COMMAND...
   local started=$SECONDS code=0
-  timeout --verbose --kill-after 1m 40m "${@:2}" </dev/null & # the limit only ends a hang
+  timeout --kill-after 1m 40m "${@:2}" </dev/null & # the limit only ends a hang
   trap 'kill $!; exit 130' INT TERM # timeout has a process group of its own
   wait $! || code=$?
   trap - INT TERM

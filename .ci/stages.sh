@@ -1,10 +1,10 @@
 # shellcheck shell=bash disable=SC2034 # .ci/run reads the tables
 # The stages of .ci/run, in the order in which they start.
-stages=(lint build docs bench simulation unit fuzzing native interop end-to-end release)
+stages=(lint build docs bench simulation unit fuzzing native interop end-to-end release stress)
 
 declare -A prerequisites=(
   [unit]=build [fuzzing]=build [native]=build [docs]=build [simulation]=build
-  [end-to-end]=native [interop]=native [release]=native
+  [end-to-end]=native [interop]=native [release]=native [stress]=native
 )
 
 # From Debian. .ci/interop and .ci/image install more.
@@ -21,6 +21,10 @@ declare -A packages=(
 # processor time that the others leave. The tests of real processes wait much of the time, so their two stages overlap.
 declare -A lanes=([docs]=computing [bench]=computing [simulation]=computing [interop]=waiting)
 declare -A niceness=([computing]=19 [waiting]=0)
+
+# The tests of the collection RunsAlone have a stage of their own, which begins when no other tests run.
+declare -A awaited=([stress]=waiting)
+mapfile -t alone < <(git grep --untracked -lF 'typeof(RunsAlone)' tests | sed -E 's,.*/(.*)\.cs,*.\1,')
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export RunAnalyzers=true # Release builds leave them out otherwise
@@ -47,7 +51,7 @@ stage_lint() {
 
 stage_build() {
   # The downloads overlap with the build. Should they fail, .ci/interop tries again and reports why.
-  if is_planned interop; then timed "downloads for interop" .ci/interop --install >/dev/null 2>&1 & fi
+  if is_planned interop || is_planned stress; then timed "downloads for interop" .ci/interop --install >/dev/null 2>&1 & fi
   check build dotnet build -c Release -v quiet
   wait
 }
@@ -93,11 +97,16 @@ stage_end-to-end() {
 
 stage_interop() {
   export QUORATE_BIN=$PWD/artifacts/bin
-  run_tests interop .ci/interop --no-build
+  run_tests interop .ci/interop --no-build --filter-not-class "${alone[@]}"
   explore "fresh random requests" timeout --verbose 300 env QUORATE_FIRST_SEED=$fresh_seed QUORATE_SEEDS=2 \
     .ci/interop --no-build --filter-class '*DifferentialTests'
 }
 
 stage_release() {
   check release .ci/release artifacts/bin
+}
+
+stage_stress() {
+  export QUORATE_BIN=$PWD/artifacts/bin
+  run_tests stress .ci/interop --no-build --filter-class "${alone[@]}"
 }

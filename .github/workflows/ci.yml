@@ -48,7 +48,7 @@ jobs:
           - .ci/run fuzzing docs simulation
           - .ci/run end-to-end
           - .ci/run interop
-          - .ci/run release
+          - .ci/run release stress
           - .ci/arm64
     runs-on: ubuntu-latest
     timeout-minutes: 90

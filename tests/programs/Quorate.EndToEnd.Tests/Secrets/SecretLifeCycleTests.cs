@@ -5,6 +5,7 @@ using Quorate.EndToEnd.Tests.Processes;
 namespace Quorate.EndToEnd.Tests.Secrets;
 
 /// <summary>The life of a cluster with a secret, under load and with certificates that last three seconds.</summary>
+[Interop]
 [Collection(typeof(RunsAlone))]
 public sealed class SecretLifeCycleTests : IAsyncDisposable
 {
