@@ -41,6 +41,22 @@ public sealed class RenewalsTests
         Assert.Equal(0, (await after).TTL);
     }
 
+    [Fact]
+    public async Task Many_renewals_of_one_lease_put_only_one_request_before_that_of_a_neighbour()
+    {
+        var leases = new SilentLease(5);
+        await using FakeServer member = await FakeServer.StartAsync(leases);
+        await using var client = new EtcdClient(member.Endpoint);
+        var renewals = new Renewals(client, [], Supervisor.Default, _ => { });
+        using var stop = new CancellationTokenSource();
+        Task crowd = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => renewals.RenewAsync(5, stop.Token)));
+
+        Assert.InRange((await renewals.RenewAsync(6, CancellationToken.None)).TTL, 0, 1);
+
+        await stop.CancelAsync();
+        await crowd.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
     [Theory]
     [InlineData(StatusCode.Unavailable, "etcdserver: no leader")]
     [InlineData(StatusCode.Unknown, "not a primary lessor")]
@@ -67,6 +83,22 @@ public sealed class RenewalsTests
                 long ttl = Revoked.TrySetResult() ? 7 : 0;
                 await MayRespond.Task;
                 await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = ttl });
+            }
+        }
+    }
+
+    /// <summary>Never confirms one lease. Others get the number of its requests on their stream as their TTL.</summary>
+    private sealed class SilentLease(long silent) : Lease.LeaseBase
+    {
+        public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
+        {
+            for (int earlier = 0; await requestStream.MoveNext(); earlier++)
+            {
+                if (requestStream.Current.ID != silent)
+                {
+                    await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = earlier });
+                }
             }
         }
     }

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using System.Runtime.InteropServices;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -27,15 +26,15 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _writing = new(1, 1);
 
-    /// <summary>The requests on the current stream that have no response yet, by lease and in the order of sending.</summary>
-    private readonly Dictionary<long, Queue<TaskCompletionSource<LeaseKeepAliveResponse>>> _waiting = [];
+    /// <summary>The one request of each lease that has no response yet.</summary>
+    private readonly Dictionary<long, TaskCompletionSource<LeaseKeepAliveResponse>> _waiting = [];
     private AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? _stream;
     private Endpoint? _endpoint;
     private long _answeredAt;
 
     /// <summary>
-    /// Renews a lease with a request of its own. The response to an earlier request would prove nothing, because the lease may
-    /// have been revoked in between.
+    /// Renews a lease. A request that is already under way proves nothing, because the lease may have been revoked since. So all
+    /// renewals that arrive meanwhile share the next one, and many clients of one lease cannot flood the stream.
     /// </summary>
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
@@ -67,8 +66,27 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
 
     private async Task<LeaseKeepAliveResponse> AskAsync(long id, CancellationToken cancellation)
     {
-        var answer = new TaskCompletionSource<LeaseKeepAliveResponse>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await SendAsync(id, answer, cancellation).ConfigureAwait(false);
+        TaskCompletionSource<LeaseKeepAliveResponse>? earlier, answer;
+        lock (_lock)
+        {
+            earlier = _waiting.GetValueOrDefault(id);
+        }
+
+        await (earlier is null ? Task.CompletedTask : ReceiveAsync(earlier, cancellation)).ConfigureAwait(false);
+        bool isSender;
+        lock (_lock)
+        {
+            isSender = _waiting.TryAdd(id, new(TaskCreationOptions.RunContinuationsAsynchronously));
+            answer = _waiting[id];
+        }
+
+        await (isSender ? SendAsync(id, answer) : Task.CompletedTask).ConfigureAwait(false);
+        return await ReceiveAsync(answer, cancellation).ConfigureAwait(false);
+    }
+
+    private async Task<LeaseKeepAliveResponse> ReceiveAsync(TaskCompletionSource<LeaseKeepAliveResponse> answer,
+        CancellationToken cancellation)
+    {
         for (int waited = 1; ; waited++)
         {
             try
@@ -93,16 +111,20 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         }
     }
 
-    private async Task SendAsync(long id, TaskCompletionSource<LeaseKeepAliveResponse> answer, CancellationToken cancellation)
+    private async Task SendAsync(long id, TaskCompletionSource<LeaseKeepAliveResponse> answer)
     {
-        await _writing.WaitAsync(cancellation).ConfigureAwait(false);
+        await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? stream = null;
         try
         {
             lock (_lock)
             {
-                // If this stream fails from now on, the renewal fails with it. So it never waits on a stream that lacks it.
-                (CollectionsMarshal.GetValueRefOrAddDefault(_waiting, id, out _) ??= new(1)).Enqueue(answer);
+                // A renewal that has failed with its stream must stay off the next, or a later one would get its response.
+                if (_waiting.GetValueOrDefault(id) != answer)
+                {
+                    return;
+                }
+
                 stream = _stream;
             }
 
@@ -111,7 +133,6 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         }
         catch (Exception error)
         {
-            // After any error the stream must end: an unsent request would pair later responses with the wrong renewals.
             Fail(stream, error as RpcException ?? new RpcException(new Status(StatusCode.Unavailable, error.Message)));
         }
         finally
@@ -140,13 +161,9 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
                 Volatile.Write(ref _answeredAt, Stopwatch.GetTimestamp());
                 lock (_lock)
                 {
-                    if (stream == _stream && _waiting.TryGetValue(response.ID, out var requests))
+                    if (stream == _stream && _waiting.Remove(response.ID, out var answer))
                     {
-                        requests.Dequeue().SetResult(response);
-                        if (requests.Count == 0)
-                        {
-                            _waiting.Remove(response.ID);
-                        }
+                        answer.SetResult(response);
                     }
                 }
             }
@@ -184,7 +201,7 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
             }
 
             _stream = null;
-            waiting = [.. _waiting.Values.SelectMany(requests => requests)];
+            waiting = [.. _waiting.Values];
             _waiting.Clear();
         }
 
