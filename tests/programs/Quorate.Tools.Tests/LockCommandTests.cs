@@ -46,6 +46,42 @@ public sealed class LockCommandTests
         Assert.Equal([60, 60], leases.AskedTtls);
     }
 
+    [Fact]
+    [NotOnWindows]
+    public async Task A_command_succeeds_if_its_key_outlasts_an_outage_that_is_longer_than_the_TTL()
+    {
+        string running = Path.GetTempFileName();
+        await using FakeServer server = await FakeServer.StartAsync(new Keys(), new Outage(() => File.Delete(running)));
+
+        (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "door", "--", "sh", "-c",
+            """for _ in $(seq 600); do [ -e "$0" ] || exit 0; sleep 0.1; done; exit 9""", running]);
+
+        Assert.Equal(0, code);
+    }
+
+    /// <summary>Grants a lease of one second and never renews it. Reports an attempt that comes after twice that time.</summary>
+    private sealed class Outage(Action outlasted) : Lease.LeaseBase
+    {
+        private long _granted;
+
+        public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
+        {
+            _granted = Environment.TickCount64;
+            return Task.FromResult(new LeaseGrantResponse { ID = 255, TTL = 1 });
+        }
+
+        public override Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
+            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
+        {
+            if (Environment.TickCount64 - _granted > 2000)
+            {
+                outlasted();
+            }
+
+            throw NoAnswer;
+        }
+    }
+
     private sealed class Keys : KV.KVBase
     {
         public ConcurrentQueue<TxnRequest> Transactions { get; } = [];

@@ -36,13 +36,13 @@ internal sealed class CommandLock : IAsyncDisposable
     /// <summary>The time to live that the cluster has granted.</summary>
     public TimeSpan Ttl => _session.Lease.Ttl;
 
+    /// <summary>The time until the lease may expire, counted from its last confirmed renewal.</summary>
+    public TimeSpan TimeLeft => Ttl - _client.Options.TimeProvider.GetElapsedTime(_session.Lease.RenewedAt);
+
     /// <param name="ttl">The time to live of the lease in seconds; 0 or less for the default.</param>
-    /// <param name="warnsEarly">
-    /// Whether <see cref="Lost"/> leaves a fifth of the time to live to stop the work. If nothing stops it, it is better to
-    /// continue the renewals for the whole time.
-    /// </param>
-    public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl, bool warnsEarly,
-        CancellationToken cancellation)
+    /// <param name="renewal">Decides when <see cref="Lost"/> gives up on a lease that cannot be renewed.</param>
+    public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
+        RenewalOptions renewal, CancellationToken cancellation)
     {
         // The call may be repeated at another member: a second lease has no keys, and expires.
         var grant = new LeaseGrantRequest { TTL = ttl > 0 ? ttl : DefaultTtl };
@@ -53,8 +53,7 @@ internal sealed class CommandLock : IAsyncDisposable
             asked = time.GetTimestamp();
             return new Lease.LeaseClient(calls).LeaseGrantAsync(grant, options);
         }, isRead: true, cancellation).ConfigureAwait(false);
-        (long start, RenewalOptions renewal) =
-            warnsEarly ? (asked, RenewalOptions.Default) : (time.GetTimestamp(), new RenewalOptions { TrustedPart = 1 });
+        long start = renewal.TrustedPart < 1 ? asked : time.GetTimestamp();
 
         // The name may be any bytes, so it is the namespace of a queue without a name.
         var session = new EtcdSession(client.InNamespace(name),
@@ -78,16 +77,17 @@ internal sealed class CommandLock : IAsyncDisposable
 
     /// <summary>Deletes the key. No later holder has the same one, so the request does no harm if it arrives late.</summary>
     /// <param name="isHurried">Whether the user has asked the command to end, so that it must not wait for long.</param>
-    /// <returns>False if the key was already gone, and no earlier attempt of this call can have deleted it.</returns>
+    /// <returns>False if the key was gone, unless an earlier attempt may have deleted it while the lease was safe.</returns>
     public async Task<bool> ReleaseAsync(bool isHurried)
     {
         int attempts = 0;
+        bool wasSafe = TimeLeft > TimeSpan.Zero;
         DeleteRangeResponse response = await _client.CallAsync((calls, options) =>
         {
             attempts++;
             return new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options);
         }, isRead: true, timeout: isHurried ? s_releaseTimeout : s_patientTimeout).ConfigureAwait(false);
-        return response.Deleted > 0 || attempts > 1;
+        return response.Deleted > 0 || (attempts > 1 && wasSafe);
     }
 
     /// <summary>Revokes the lease.</summary>

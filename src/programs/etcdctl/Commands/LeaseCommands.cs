@@ -180,26 +180,24 @@ internal static class LeaseCommands
     {
         long id = IdOf(context, "lease keep-alive command needs lease ID as argument");
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        bool once = context.Flags.Get(s_once);
         try
         {
+            if (context.Flags.Get(s_once))
+            {
+                LeaseKeepAliveResponse only = await client.RenewLeaseOnceAsync(id).ConfigureAwait(false);
+                PrintRenewal(context.Printer, only.TTL > 0 ? only
+                    : throw new CommandException(ExitCodes.BadConnection, EtcdErrors.LeaseNotFound.Message));
+                return ExitCodes.Success;
+            }
+
             await foreach (LeaseKeepAliveResponse response in KeepAsync(client, id).ConfigureAwait(false))
             {
                 PrintRenewal(context.Printer, response);
-                if (once)
-                {
-                    return ExitCodes.Success;
-                }
             }
         }
         catch (EtcdException error)
         {
             throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
-        }
-
-        if (once)
-        {
-            throw new CommandException(ExitCodes.BadConnection, EtcdErrors.LeaseNotFound.Message);
         }
 
         if (context.Printer.IsSimple)

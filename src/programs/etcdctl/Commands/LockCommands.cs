@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client;
+using Quorate.Client.Leasing;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
@@ -18,6 +19,7 @@ internal static class LockCommands
         "Do not campaign; print each new leader of the election", 'l');
 
     private static readonly TimeSpan s_longestGrace = TimeSpan.FromSeconds(10);
+    private static readonly RenewalOptions s_forWholeTtl = new() { TrustedPart = 1 };
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
@@ -41,7 +43,7 @@ internal static class LockCommands
         using var signals = new Signals { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         await using CommandLock held = await CommandLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
-            context.Flags.Get(s_ttl), warnsEarly: context.Flags.Get(s_killOnLoss), signals.Token).ConfigureAwait(false);
+            context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
         if (context.Arguments.Count > 1)
         {
             return await RunLockedAsync(context, held, signals).ConfigureAwait(false);
@@ -81,13 +83,24 @@ internal static class LockCommands
         }
 
         await using CommandLock held = await CommandLock.AcquireAsync(client, name,
-            GoText.ToBytes(context.Arguments[1]), 60, warnsEarly: false, signals.Token).ConfigureAwait(false);
+            GoText.ToBytes(context.Arguments[1]), 60, s_forWholeTtl, signals.Token).ConfigureAwait(false);
         RangeResponse response = await GetAsync(client, held.Key, signals.Token).ConfigureAwait(false);
         Print(context, response);
         await HoldAsync(held, signals, "elect: session expired").ConfigureAwait(false);
         await ReleaseAsync(held, signals).ConfigureAwait(false);
         return ExitCodes.Success;
     }
+
+    /// <summary>
+    /// A command that is to be ended needs an early warning. One that runs on is best served by renewals that never give up,
+    /// because its lease survives an outage of the whole cluster.
+    /// </summary>
+    private static RenewalOptions RenewalOf(CtlContext context) => context switch
+    {
+        _ when context.Flags.Get(s_killOnLoss) => RenewalOptions.Default,
+        { Arguments.Count: > 1 } => new() { TrustedPart = null },
+        _ => s_forWholeTtl,
+    };
 
     private static async Task<int> ListenAsync(CtlContext context, EtcdClient client, byte[] name, Signals signals)
     {
@@ -143,7 +156,7 @@ internal static class LockCommands
     {
         using var stop = new CancellationTokenSource();
         Task<int> command = ExecuteAsync(context, held, stop.Token);
-        await ((Task)command).WaitAsync(held.Lost).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await WatchLeaseAsync(command, held).ConfigureAwait(false);
 
         // The release also finds a loss that no watch or renewal has reported yet.
         if (!held.Lost.IsCancellationRequested && await ReleaseAsync(held, signals).ConfigureAwait(false))
@@ -158,6 +171,24 @@ internal static class LockCommands
         await Console.Error.WriteLineAsync(LostText + advice).ConfigureAwait(false);
         await stopping.ConfigureAwait(false);
         return await command.ConfigureAwait(false) is not ExitCodes.Success and int code ? code : ExitCodes.Error;
+    }
+
+    /// <summary>Waits until the command ends or the lock is lost. It warns once if the lease may have expired.</summary>
+    private static async Task WatchLeaseAsync(Task command, CommandLock held)
+    {
+        Task ended = command.WaitAsync(held.Lost);
+        while (!ended.IsCompleted && held.TimeLeft is { Ticks: > 0 } left)
+        {
+            await ended.WaitAsync(left).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        if (!ended.IsCompleted)
+        {
+            await Console.Error.WriteLineAsync("Warning: the lock may be lost, because no member has renewed its lease in time")
+                .ConfigureAwait(false);
+        }
+
+        await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private static async Task<int> ExecuteAsync(CtlContext context, CommandLock held, CancellationToken stop)
