@@ -193,7 +193,7 @@ internal sealed class CatchUp(WatchFeed feed)
             // Its earlier events were evicted in the meantime, or it has to wait for memory.
             Add(watcher);
         }
-        else if (next < part.First || watcher.StartsCompacted)
+        else if (next < part.First || (next == part.First && watcher.Stream.NeedsEveryDeletion) || watcher.StartsCompacted)
         {
             watcher.State = WatcherState.Ended;
             queue.AddAnswer(new WatchOutput { WatchId = watcher.Id, Canceled = true, CompactRevision = part.Compacted });

@@ -38,6 +38,12 @@ public sealed class WatchStream : IDisposable
     /// <summary>Counts the watches that are created from now on, until they end.</summary>
     internal WatchCounter? Counter { get; set; }
 
+    /// <summary>
+    /// Whether a compaction also cancels a watch that has yet to read exactly the compacted revision. Old releases of etcd drop
+    /// the deletions of that revision (spec 05 §8), so their snapshots lack them.
+    /// </summary>
+    internal bool NeedsEveryDeletion { get; set; }
+
     /// <summary>Whether another response is ready, so that the caller can send it together with the last one.</summary>
     public bool HasMore
     {

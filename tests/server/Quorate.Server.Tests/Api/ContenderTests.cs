@@ -1,6 +1,7 @@
 using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Mvcc;
+using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;
@@ -150,9 +151,37 @@ public sealed class ContenderTests : IDisposable
         Assert.Equal(isHeld, ReadKey() is not null);
     }
 
+    [Fact]
+    public async Task A_stopping_member_does_not_wait_for_a_leader_to_remove_a_key()
+    {
+        Task<long> call = await QueueAsync(_one, cancellation: _cancel.Token);
+        _one.Machine.IsConnected = false;
+        _cluster.Until(() => _one.Machine.Running.LeaderId == 0);
+
+        _one.Services.NoteStopping();
+        await _cancel.CancelAsync();
+        await SettleUntilAsync(() => call.IsCompleted || _one.Machine.Running.PendingProposals > 0);
+        _cluster.RunFor(_one.Machine.Running.Options.ElectionTimeout);
+
+        await CancelAsync(call);
+    }
+
+    [Fact]
+    public async Task The_watch_of_a_queue_does_not_trust_the_events_of_the_compacted_revision()
+    {
+        Delete("q/holder");
+        Apply(new() { Compaction = new() { Revision = Revision } });
+        var queue = new LockQueue(_one.Services, Bytes("q"), Context(default));
+
+        using WatchStream stream = queue.Watch(Revision - 1, user: null, [new() { Key = Bytes("q/holder") }]);
+
+        Assert.Empty((await queue.NextEventsAsync(stream))!);
+        Assert.Null(await queue.NextEventsAsync(stream));
+    }
+
     [Theory]
     [InlineData(false, "first a b second c third")]
-    [InlineData(true, "first third")]
+    [InlineData(true, "first a b third")]
     public async Task A_slow_observer_gets_every_leader_and_proclamation_that_is_not_compacted(bool compacts, string expected)
     {
         var responses = new Responses();
@@ -239,12 +268,14 @@ public sealed class ContenderTests : IDisposable
     {
         public Follower(VirtualMember machine)
         {
-            var services = new ServiceContext(machine.Running, new ApiOptions());
+            Services = new ServiceContext(machine.Running, new ApiOptions());
             var contenders = new ContenderTable();
-            (Machine, Locks, Elections) = (machine, new(services, contenders), new(services, contenders));
+            (Machine, Locks, Elections) = (machine, new(Services, contenders), new(Services, contenders));
         }
 
         public VirtualMember Machine { get; }
+
+        public ServiceContext Services { get; }
 
         public LockService Locks { get; }
 

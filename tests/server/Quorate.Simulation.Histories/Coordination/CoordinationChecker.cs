@@ -39,7 +39,8 @@ public sealed class CoordinationChecker(CoordinationHistory history, IEnumerable
             yield break;
         }
 
-        if (place is null or { HoldsFrom: QueueReplay.Never } || place.HoldsFrom > release?.Revision)
+        StoredChange? firstUse = place?.Writes.Find(write => write.Value!.StartsWith(Proclamation, StringComparison.Ordinal));
+        if (place is null or { HoldsFrom: QueueReplay.Never } || place.HoldsFrom > (firstUse ?? release)?.Revision)
         {
             yield return $"two holders: the key of {grant} was not the oldest";
             yield break;

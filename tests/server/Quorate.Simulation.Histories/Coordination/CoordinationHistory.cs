@@ -6,6 +6,9 @@ namespace Quorate.Simulation.Histories.Coordination;
 /// <param name="prefix">Begins all of their keys, and ends with a slash.</param>
 public sealed class CoordinationHistory(string prefix)
 {
+    /// <summary>Begins each value that a candidate proclaims, which it does as soon as it is elected.</summary>
+    public const string Proclamation = "proclamation ";
+
     public string Prefix => prefix;
 
     public ConcurrentQueue<Grant> Grants { get; } = new();

@@ -88,8 +88,9 @@ public sealed class RandomContender(CoordinationHistory history, string name, Fu
 
     private async Task HoldAsync(RecordedSession session, LeaderKey held, bool isCampaign)
     {
-        await Task.WhenAll(Enumerable.Range(0, isCampaign ? Proclamations : 0).Select(number =>
-            Route.CallAsync(new ProclaimRequest { Leader = held, Value = ByteString.CopyFromUtf8($"{number}") }, default)));
+        await Task.WhenAll(Enumerable.Range(0, isCampaign ? Proclamations : 0)
+            .Select(number => ByteString.CopyFromUtf8(CoordinationHistory.Proclamation + number))
+            .Select(value => Route.CallAsync(new ProclaimRequest { Leader = held, Value = value }, default)));
         await PauseAsync();
         await session.ReleaseAsync(Route, held, isCampaign);
     }

@@ -80,11 +80,12 @@ internal sealed class SimulatedRoute : IRoute
         }
         catch (Exception error) when (Caller.IsExpected(error) || error is RpcException)
         {
-            // A removal that fails takes the whole request timeout, unless the member has stopped or a disk is full.
+            // A removal that fails takes the whole request timeout, unless the member is stopping or a disk is full.
             throw new CallFailedException(error)
             {
                 CouldCleanUp = error is RpcException { Status.Detail: "context canceled" or "etcdserver: server stopped" }
                     && _cluster.Scheduler.Now - interrupted < _member.Options.RequestTimeout / 2
+                    && (_member.LeaderId != 0 || !_services.Stopping.IsCancellationRequested)
                     && IsOpen && !((Server.Replication.Member)_member).Ending.IsCancellationRequested
                     && !_cluster.Settings.Faults.Contains(FaultKind.FullDisk),
             };

@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
@@ -190,10 +191,10 @@ internal sealed class Contender
         try
         {
             await RetryAsync(async () => await Member.ProposeAsync(
-                new InternalRaftRequest(request) { Header = Member.Auth.HeaderOfRoot() }, CancellationToken.None)
+                new InternalRaftRequest(request) { Header = Member.Auth.HeaderOfRoot() }, new CleanUp(_services), default)
                 .ConfigureAwait(false)).ConfigureAwait(false);
         }
-        catch (EtcdException)
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
             // This member cannot write. The key stays until the client deletes it or its lease ends.
         }
@@ -221,5 +222,13 @@ internal sealed class Contender
                 await Task.Delay(options.HeartbeatInterval, options.Time).ConfigureAwait(false);
             }
         }
+    }
+
+    /// <summary>A stopping member does not wait for a leader, because the whole cluster may be stopping.</summary>
+    private sealed class CleanUp(ServiceContext services) : ICall
+    {
+        public Account? Account => null;
+
+        public bool IsCancelled => services.Stopping.IsCancellationRequested && services.Member.LeaderId == 0;
     }
 }

@@ -44,21 +44,19 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
         return ReadAsync(request);
     }
 
-    /// <summary>
-    /// Opens a stream, which the caller must dispose. It repeats the events of the revision that the caller has read. Starting
-    /// one later could miss a deletion, because a compaction at that very revision may remove it without cancelling the watch.
-    /// </summary>
+    /// <summary>Opens a stream for the changes after a revision. The caller must dispose it.</summary>
     /// <param name="user">The user against whose limit the watchers count; null for none.</param>
     public WatchStream Watch(long revision, string? user, params ReadOnlySpan<WatchCreateRequest> watches)
     {
         // The call may now wait for any time, and must not keep others out.
         (call as ClientCall)?.Memory.ReturnTicket();
         WatchStream stream = services.Member.Watches.Open(services.AccountOf(call));
+        stream.NeedsEveryDeletion = true;
         try
         {
             foreach (WatchCreateRequest watch in watches)
             {
-                watch.StartRevision = revision;
+                watch.StartRevision = revision + 1;
                 if (services.Limits.CreateWatch(stream, watch, user) is null)
                 {
                     throw new EtcdException(StatusCode.ResourceExhausted, WatchStream.ShortageText);
