@@ -38,8 +38,11 @@ public sealed class CutOffMemberTests
     [Fact]
     public async Task Elect_listens_at_another_member()
     {
-        (int code, string output, string error) = await RunAsync(new Partition(1), "elect", "-l", "chair");
+        var partition = new Partition(1);
+        (int code, string output, string error) = await RunAsync(partition, "elect", "-l", "chair");
 
+        // The successor is read at the revision of the deletion.
+        Assert.Equal([0, 9], partition.Reads);
         Assert.Equal((1, "chair/1\nold\nchair/2\nnew\nchair/2\nproclaimed\n"), (code, output));
         Assert.EndsWith("Error: elect: observer lost\n", error);
     }
@@ -66,8 +69,8 @@ public sealed class CutOffMemberTests
 
         public bool Denies { get; init; }
 
-        /// <summary>The number of reads that the other member has received.</summary>
-        public int Reads { get; set; }
+        /// <summary>The revisions of the reads that the other member has received.</summary>
+        public List<long> Reads { get; } = [];
 
         public bool IsVictim(int member) => member == _victim;
 
@@ -108,9 +111,15 @@ public sealed class CutOffMemberTests
             {
                 false => throw LeaderHealth.NoLeader,
                 _ when partition.IsVictim(member) => Pair("chair/1", "old"),
-                _ => ++partition.Reads == 1 ? Pair("chair/2", "new") : throw Denied,
+                _ => Read(request.Revision),
             };
             return Task.FromResult(new RangeResponse { Header = new() { Revision = 1 }, Kvs = { leader } });
+        }
+
+        private KeyValue Read(long revision)
+        {
+            partition.Reads.Add(revision);
+            return partition.Reads.Count == 1 ? Pair("chair/2", "new") : throw Denied;
         }
     }
 
@@ -130,7 +139,7 @@ public sealed class CutOffMemberTests
             [
                 new() { Kv = Pair("chair/3", "waiting") },
                 new() { Kv = Pair("chair/2", "proclaimed") },
-                new() { Kv = Pair("chair/2", ""), Type = Event.Types.EventType.Delete },
+                new() { Kv = new(Pair("chair/2", "")) { ModRevision = 9 }, Type = Event.Types.EventType.Delete },
             ];
             await responseStream.WriteAsync(new() { Header = new(), Events = { events } });
         }

@@ -24,22 +24,24 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         {
             try
             {
-                if (await FollowLeaderAsync(cancellation).ConfigureAwait(false))
+                for (long? revision = 0; revision is not null;)
                 {
-                    continue;
+                    revision = await FollowLeaderAsync(revision.Value, cancellation).ConfigureAwait(false);
                 }
             }
-            catch (Exception error) when (cancellation.IsCancellationRequested || error is EtcdException { IsTransient: true })
+            catch (Exception error) when (cancellation.IsCancellationRequested
+                || error is EtcdException { IsTransient: true } or EtcdException { Kind: EtcdErrorKind.Compacted })
             {
-                // The loop ends, or reads the leader again.
+                // The loop ends, or reads the current leader.
             }
 
             await Task.Delay(s_pause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    /// <summary>Returns true when the leader's key is deleted, and false if the watch ends before that.</summary>
-    private async Task<bool> FollowLeaderAsync(CancellationToken cancellation)
+    /// <summary>Returns the revision at which the leader's key is deleted; null if the watch ends before that.</summary>
+    /// <param name="revision">The revision of that leader, so that no short-lived one is skipped; 0 for the current one.</param>
+    private async Task<long?> FollowLeaderAsync(long revision, CancellationToken cancellation)
     {
         var oldest = new RangeRequest
         {
@@ -48,10 +50,12 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = RangeRequest.Types.SortOrder.Ascend,
             Limit = 1,
+            Revision = revision,
         };
         RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(oldest, options),
             isRead: true, cancellation).ConfigureAwait(false);
         KeyValue? leader = read.Kvs.FirstOrDefault();
+        read.Header.Revision = revision > 0 ? revision : read.Header.Revision;
         Report(read.Header, leader);
 
         WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = read.Header.Revision + 1 });
@@ -63,7 +67,7 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             {
                 if (change.Type == Event.Types.EventType.Delete)
                 {
-                    return true;
+                    return change.Kv.ModRevision;
                 }
 
                 leader = change.Kv;
@@ -71,7 +75,7 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             }
         }
 
-        return false;
+        return null;
     }
 
     private void Report(ResponseHeader header, KeyValue? leader)
