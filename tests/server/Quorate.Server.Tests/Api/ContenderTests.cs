@@ -151,8 +151,29 @@ public sealed class ContenderTests : IDisposable
         Assert.Equal(isHeld, ReadKey() is not null);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_retry_that_is_cancelled_at_its_turn_removes_the_key_unless_the_first_call_has_succeeded(bool succeeds)
+    {
+        using var first = new CancellationTokenSource();
+        Task<long> earlier = await QueueAsync(_other, cancellation: first.Token);
+        Task<long> retry = await QueueAsync(_one, cancellation: _cancel.Token);
+        await (succeeds ? Task.CompletedTask : first.CancelAsync());
+        await SettleUntilAsync(() => (succeeds || earlier.IsCompleted) && _one.Machine.Running.Watches.WatcherCount == 2);
+        _one.Machine.MayRun = loop => loop != "applier";
+        Delete("q/holder");
+        await SettleUntilAsync(() => earlier.IsCompleted);
+
+        await _cancel.CancelAsync();
+        _one.Machine.MayRun = null;
+        await CancelAsync(retry);
+
+        Assert.Equal((succeeds, succeeds), (earlier.IsCompletedSuccessfully, ReadKey() is not null));
+    }
+
     [Fact]
-    public async Task A_stopping_member_does_not_wait_for_a_leader_to_remove_a_key()
+    public async Task A_stopping_member_waits_only_briefly_for_a_leader_to_remove_a_key()
     {
         Task<long> call = await QueueAsync(_one, cancellation: _cancel.Token);
         _one.Machine.IsConnected = false;
@@ -161,7 +182,7 @@ public sealed class ContenderTests : IDisposable
         _one.Services.NoteStopping();
         await _cancel.CancelAsync();
         await SettleUntilAsync(() => call.IsCompleted || _one.Machine.Running.PendingProposals > 0);
-        _cluster.RunFor(_one.Machine.Running.Options.ElectionTimeout);
+        _cluster.RunFor(2 * _one.Machine.Running.Options.ElectionTimeout);
 
         await CancelAsync(call);
     }

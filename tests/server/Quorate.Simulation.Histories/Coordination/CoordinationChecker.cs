@@ -59,9 +59,9 @@ public sealed class CoordinationChecker(CoordinationHistory history, IEnumerable
         }
     }
 
-    /// <summary>A key that several calls wrote may stay once it holds the lock, because one of them may have succeeded.</summary>
+    /// <summary>A key that was written again while it held the lock may stay, because a call may have succeeded.</summary>
     private bool IsLeftBehind(string key, long revision) =>
-        FindPlace(key, revision) is { } place && (place.Writes.Count == 1 || place.HoldsFrom > revision);
+        FindPlace(key, revision) is { } place && (place.Writes.Count == 1 || place.HoldsFrom > place.Writes[^1].Revision);
 
     private string? CheckObservation(Observation observation)
     {

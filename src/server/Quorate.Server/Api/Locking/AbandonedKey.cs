@@ -24,10 +24,14 @@ internal sealed record AbandonedKey(QueueEntry Last, long Writes)
     /// <summary>Returns a transaction that deletes the key, but never takes the lock from a call that has succeeded.</summary>
     /// <remarks>
     /// Every call writes the key when it enters, on whichever member. So if the key is unchanged since <see cref="Last"/>, no
-    /// later call uses it. If the failed calls made all of its writes, no earlier call does either. Otherwise an earlier call may
-    /// have succeeded, and the key is deleted only while an older one exists, which proves that it never held the lock. The log
-    /// evaluates these conditions, so the transaction is safe however late and however often it arrives. An earlier call that
-    /// still waits at another member then fails. Keeping the key for it would block the queue whenever that member has crashed.
+    /// later call uses it. Any one of these facts then shows that no earlier call has succeeded either:
+    /// <list type="bullet">
+    /// <item>The failed calls made all writes of the key, so there is no earlier call.</item>
+    /// <item>The key was still waiting at the last entry. An earlier call would have written it again before succeeding.</item>
+    /// <item>An older key still exists.</item>
+    /// </list>
+    /// The log evaluates the conditions, so the transaction is safe however late and however often it arrives. An earlier call
+    /// that still waits at another member fails. Keeping the key for it would block the queue whenever that member has crashed.
     /// </remarks>
     public TxnRequest Removal(LockQueue queue, ByteString key)
     {
@@ -44,7 +48,7 @@ internal sealed record AbandonedKey(QueueEntry Last, long Writes)
         return new TxnRequest
         {
             Compare = { new Compare { Key = key, Target = CompareTarget.Mod, ModRevision = Last.Revision } },
-            Success = { Writes == Last.Version ? delete : deleteUnlessOldest },
+            Success = { Writes == Last.Version || Last.HadPredecessor ? delete : deleteUnlessOldest },
         };
     }
 }

@@ -126,7 +126,7 @@ internal sealed class Contender
     /// <summary>Returns a revision at which the entry held the lock.</summary>
     /// <remarks>
     /// Once the older keys are gone, none can appear, so local reads may establish that. But this member may lag, and the lease
-    /// may have ended long ago. A call that had to wait therefore passes a read barrier before it last checks its key. Whether it
+    /// may have ended long ago. A call that had to wait therefore asks the quorum before it last checks its key. Whether it
     /// had to wait is decided at the revision of its entry: a lagging member applies many entries at once, so a later read may
     /// already show a free lock. If the lock was free at that revision, the entry's own commit is the confirmation.
     /// </remarks>
@@ -140,6 +140,7 @@ internal sealed class Contender
             return entry.Revision;
         }
 
+        _entry = entry with { HadPredecessor = predecessor is not null };
         for (long foundAt = entry.Revision; predecessor is not null;)
         {
             await WaitForDeletionAsync(predecessor.Key, foundAt).ConfigureAwait(false);
@@ -147,8 +148,30 @@ internal sealed class Contender
             (predecessor, _) = await _queue.ReadPredecessorAsync(entry.Created, LockQueue.Current).ConfigureAwait(false);
         }
 
-        await RetryAsync(() => _services.ReadBarrierAsync(_call.CancellationToken)).ConfigureAwait(false);
+        await RetryAsync(() => ConfirmAsync(entry)).ConfigureAwait(false);
         return await RequireKeyAsync(entry).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Brings this member up to date when the key has become the oldest. If a later call has written the key, that call may fail
+    /// and remove it. A write then takes the place of the read barrier: the log puts it either before that removal, which it
+    /// stops, or after it, and then the key is seen to be gone.
+    /// </summary>
+    private async ValueTask ConfirmAsync(QueueEntry entry)
+    {
+        (KeyValue? own, _) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
+        if (own?.ModRevision == entry.Revision)
+        {
+            await _services.ReadBarrierAsync(_call.CancellationToken).ConfigureAwait(false);
+            return;
+        }
+
+        var txn = new TxnRequest
+        {
+            Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = entry.Created } },
+            Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, IgnoreValue = true, IgnoreLease = true } } },
+        };
+        await ProposeAsRootAsync(new() { Txn = txn }, _call as ICall).ConfigureAwait(false);
     }
 
     /// <summary>Returns this member's revision if the key still has its place there; otherwise throws.</summary>
@@ -185,14 +208,16 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>Proposes as root, because the caller's token or permission may have ended while it waited.</summary>
+    /// <summary>Proposes as root, because the caller's token may have expired while it waited.</summary>
+    private async ValueTask ProposeAsRootAsync(InternalRaftRequest request, ICall? call) =>
+        await Member.ProposeAsync(new(request) { Header = Member.Auth.HeaderOfRoot() }, call, default).ConfigureAwait(false);
+
     private async Task CleanUpAsync(InternalRaftRequest request)
     {
         try
         {
-            await RetryAsync(async () => await Member.ProposeAsync(
-                new InternalRaftRequest(request) { Header = Member.Auth.HeaderOfRoot() }, new CleanUp(_services), default)
-                .ConfigureAwait(false)).ConfigureAwait(false);
+            var cleanUp = new CleanUp(_services, Member.Options.Time.GetTimestamp());
+            await RetryAsync(() => ProposeAsRootAsync(request, cleanUp)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
@@ -224,11 +249,12 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>A stopping member does not wait for a leader, because the whole cluster may be stopping.</summary>
-    private sealed class CleanUp(ServiceContext services) : ICall
+    /// <summary>A stopping member waits only briefly for a leader, because the whole cluster may be stopping.</summary>
+    private sealed class CleanUp(ServiceContext services, long start) : ICall
     {
         public Account? Account => null;
 
-        public bool IsCancelled => services.Stopping.IsCancellationRequested && services.Member.LeaderId == 0;
+        public bool IsCancelled => services.Stopping.IsCancellationRequested && services.Member.LeaderId == 0
+            && services.Member.Options.Time.GetElapsedTime(start) > services.Member.Options.ElectionTimeout;
     }
 }

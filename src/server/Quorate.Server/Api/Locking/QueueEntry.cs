@@ -4,4 +4,8 @@ namespace Quorate.Server.Api.Locking;
 /// <param name="Created">The key's creation revision, which is its place in the queue.</param>
 /// <param name="Revision">The revision of the write.</param>
 /// <param name="Version">The number of writes of the key, including this one.</param>
-internal sealed record QueueEntry(long Created, long Revision, long Version);
+internal sealed record QueueEntry(long Created, long Revision, long Version)
+{
+    /// <summary>Whether an older key is known to have existed at <see cref="Revision"/>.</summary>
+    public bool HadPredecessor { get; init; }
+}
