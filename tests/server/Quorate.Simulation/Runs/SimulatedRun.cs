@@ -85,6 +85,7 @@ public sealed partial class SimulatedRun
             }
 
             Heal();
+            _cluster.Begin(DisarmRemovedMembersAsync);
             ExpectPromptRecovery(mayHaveSlowVotes: true);
             CheckConvergence();
             if (_failing is null)
