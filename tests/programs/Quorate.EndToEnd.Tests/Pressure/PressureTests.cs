@@ -9,6 +9,7 @@ namespace Quorate.EndToEnd.Tests.Pressure;
 /// QUORATE_SEEDS the number of seeds.
 /// </summary>
 [Interop]
+[Collection(typeof(RunsAlone))]
 public sealed class PressureTests
 {
     private const long LeastMemory = 256 << 20;
