@@ -54,7 +54,7 @@ public sealed class RenewalsTests
         Assert.InRange((await renewals.RenewAsync(6, CancellationToken.None)).TTL, 0, 1);
 
         await stop.CancelAsync();
-        await crowd.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await crowd.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
     }
 
     [Theory]
