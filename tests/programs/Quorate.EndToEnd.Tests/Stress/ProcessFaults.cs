@@ -30,13 +30,23 @@ internal static class ProcessFaults
 
     public static async Task FallBehindAsync(Trial trial)
     {
+        await MissWritesAsync(trial, trial.Choose("megabytes", 1, 3, 10, 30));
+
+        // A leader keeps its log for 30 s after it has sent a snapshot, perhaps during the previous fault. Until then, the victim
+        // catches up from the log.
+        for (int round = 0; !trial.Victim.Program.Output.Contains("\"applied snapshot\"", StringComparison.Ordinal); round++)
+        {
+            Assert.True(round < 100, $"{trial.Victim.Name} never needed a snapshot");
+            await MissWritesAsync(trial, megabytes: 0);
+        }
+    }
+
+    private static async Task MissWritesAsync(Trial trial, int megabytes)
+    {
         Deployment deployment = trial.Deployment;
         await trial.Victim.KillAsync();
-        await Ballast.WriteAsync(deployment.Cluster.Members.First(member => member.Name != trial.Victim.Name),
-            trial.Choose("megabytes", 1, 3, 10, 30));
+        await Ballast.WriteAsync(deployment.Cluster.Members.First(member => member.Name != trial.Victim.Name), megabytes);
         trial.Victim.Start();
-        await deployment.RequireAsync("snapshot", trial.Victim.Name,
-            () => Assert.Contains("\"applied snapshot\"", trial.Victim.Program.Output, StringComparison.Ordinal));
         await deployment.RequireAsync("equal hashes", trial.Victim.Name, async deadline =>
         {
             var request = new HashKVRequest { Revision = await trial.Member.PutAsync("mark", deadline) };
