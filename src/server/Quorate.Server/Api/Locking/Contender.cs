@@ -107,7 +107,24 @@ internal sealed class Contender
     /// Writes the key, even if it exists. It then keeps its place, and the write stops the <see cref="AbandonedKey.Removal"/>
     /// that an earlier call may have under way.
     /// </summary>
+    /// <remarks>
+    /// A put that keeps a value has an unknown cost, so only a few entries with one may be under way at once. A Lock therefore
+    /// includes it only if the key is known to exist. If this member learns that too late, the first entry changes nothing.
+    /// </remarks>
     private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
+    {
+        bool rewrites = Value is not null || (await _queue.ReadKeyAsync(Key).ConfigureAwait(false)).Pair is not null;
+        TxnResponse response = await WriteKeyAsync(caller, rewrites).ConfigureAwait(false);
+        if (!response.Succeeded && !rewrites)
+        {
+            response = await WriteKeyAsync(caller, rewrites: true).ConfigureAwait(false);
+        }
+
+        KeyValue own = response.Responses[1].ResponseRange.Kvs[0];
+        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
+    }
+
+    private ValueTask<TxnResponse> WriteKeyAsync(AuthInfo? caller, bool rewrites)
     {
         var put = new PutRequest { Key = Key, Value = Value ?? ByteString.Empty, Lease = Lease };
         var read = new RequestOp { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } };
@@ -115,12 +132,13 @@ internal sealed class Contender
         {
             Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 } },
             Success = { new RequestOp { RequestPut = put }, read },
-            Failure = { new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = Value is null } }, read },
         };
-        TxnResponse response =
-            await _services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, _call).ConfigureAwait(false);
-        KeyValue own = response.Responses[1].ResponseRange.Kvs[0];
-        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
+        if (rewrites)
+        {
+            txn.Failure.Add([new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = Value is null } }, read]);
+        }
+
+        return _services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, _call);
     }
 
     /// <summary>Returns a revision at which the entry held the lock.</summary>
