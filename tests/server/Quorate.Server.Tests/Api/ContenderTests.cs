@@ -52,6 +52,37 @@ public sealed class ContenderTests : IDisposable
     }
 
     [Fact]
+    public async Task Calls_for_different_locks_do_not_wait_for_each_other_at_a_lagging_member()
+    {
+        _one.Machine.MayRun = loop => loop != "applier";
+        long before = Revision;
+        Task<LockResponse[]> calls = Task.WhenAll(Enumerable.Range(0, 12).Select(number =>
+            _one.Locks.Lock(new LockRequest { Name = Bytes($"lock{number}"), Lease = Lease }, Context(_cancel.Token))));
+
+        await SettleUntilAsync(() => Revision == before + 12);
+
+        _one.Machine.MayRun = null;
+        await SettleUntilAsync(() => calls.IsCompleted);
+        Assert.Equal(before + 12, (await calls).Max(response => response.Header.Revision));
+    }
+
+    [Fact]
+    public async Task A_lock_keeps_the_place_and_value_of_a_key_that_its_member_has_not_seen_yet()
+    {
+        _one.Machine.MayRun = loop => loop != "applier";
+        Apply(new() { Put = new() { Key = Bytes(Key), Value = Bytes("note"), Lease = Lease } });
+        long created = Revision;
+        Task<LockResponse> call = _one.Locks.Lock(new LockRequest { Name = Bytes("q"), Lease = Lease }, Context(_cancel.Token));
+
+        _one.Machine.MayRun = null;
+        await SettleUntilAsync(() => Revision > created);
+
+        KeyValue key = ReadKey()!;
+        Assert.Equal((created, 2L, "note"), (key.CreateRevision, key.Version, key.Value.ToStringUtf8()));
+        await CancelAsync(call);
+    }
+
+    [Fact]
     public async Task A_waiter_whose_key_is_deleted_fails_and_does_not_return_to_the_queue()
     {
         Task<long> call = await QueueAsync(_one), repeated = await QueueAsync(_other);
