@@ -41,6 +41,7 @@ public sealed class StatusCodeTests
         {
             await using TestCluster cluster = await TestCluster.StartAsync([program],
                 [.. flags, "--unsafe-no-fsync", "--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"]);
+            await cluster.VersionDecidedAsync();
             using var calls = new Connection(cluster.Members[0]);
             await calls.Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = RightsTable.Lease, TTL = 600 });
             await calls.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("kk/1000") });

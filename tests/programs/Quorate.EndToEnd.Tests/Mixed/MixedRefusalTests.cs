@@ -15,7 +15,7 @@ public sealed class MixedRefusalTests
         await using TestCluster cluster = await TestCluster.StartAsync([go.Etcd]);
         ClusterMember running = cluster.Members[0];
         var ctl = new Ctl(go.Etcdctl, running.Host.ClientUrl);
-        await ctl.UntilAsync(_ => true, "endpoint", "status");
+        await cluster.VersionDecidedAsync();
 
         await using var old = new ClusterMember("old", Host.Loopback(), Programs.Etcd);
         await ctl.UntilAsync(_ => true, "member", "add", old.Name, "--learner", $"--peer-urls={old.Host.PeerUrl}");

@@ -69,6 +69,14 @@ public sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until the cluster has a version. Before that, a joining member cannot tell whether it fits.</summary>
+    public async Task VersionDecidedAsync()
+    {
+        using var http = new HttpClient();
+        await Eventually.HoldsAsync(async () => !(await http.GetStringAsync($"{Members[0].Host.ClientUrl}/version"))
+            .Contains("not_decided", StringComparison.Ordinal), () => "the cluster version is not decided");
+    }
+
     /// <summary>Waits until HashKV returns the same hash, revision and compacted revision on every member.</summary>
     public async Task AssertEqualHashesAsync()
     {

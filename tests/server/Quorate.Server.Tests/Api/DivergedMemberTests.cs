@@ -45,7 +45,10 @@ public sealed class DivergedMemberTests
         leases.LeaseGrant(new LeaseGrantRequest { ID = 2, TTL = 1000 });
         locks.Lock(new LockRequest { Name = Bytes("lock"), Lease = 1 });
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = new Watch.WatchClient(server.Channel).Watch();
-        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = Bytes("lock/2") } });
+
+        // The waiter removes its key when it fails, which may be before the watch has ended.
+        var puts = new WatchCreateRequest { Key = Bytes("lock/2"), Filters = { WatchCreateRequest.Types.FilterType.Nodelete } };
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = puts });
         await watch.ResponseStream.MoveNext();
         using AsyncUnaryCall<LockResponse> waiter = locks.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = 2 });
         await watch.ResponseStream.MoveNext();
