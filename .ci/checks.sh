@@ -66,7 +66,7 @@ run_tests() { # run_tests NAME COMMAND...: the command takes the options of `dot
   number_of() { sed -n "s/^ *$1: *\([0-9]*\).*/\1/p" "$log" | tail -n 1 | grep . || echo 0; }
   passed=$(number_of succeeded) failed=$(number_of failed) skipped=$(number_of skipped)
   count "$passed" "$failed" "$skipped"
-  grep -A 40 -m 4 '^failed ' "$log" | cut -c 1-400 >>"$results/failures"
+  grep -A 20 -m 4 '^failed ' "$log" | cut -c 1-400 >>"$results/failures"
   [ $code = 0 ] || [ "$failed" != 0 ] || fail "${*:2} ended with $code"
   [ $((passed + failed)) != 0 ] || fail "no test ran"
   [ "$skipped" = 0 ] || fail "tests were skipped: here nothing that they need may be missing"
