@@ -13,6 +13,7 @@ internal static class PoolLimit
     private const int Spare = 2;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_moment = TimeSpan.FromMilliseconds(5);
 
     /// <summary>Starts the first workers, without waiting for them.</summary>
     public static void Start()
@@ -32,7 +33,7 @@ internal static class PoolLimit
         }
     }
 
-    /// <summary>Allows more workers while all are busy and work is waiting.</summary>
+    /// <summary>Adds workers while all are busy and work is waiting.</summary>
     private static void Run(Barrier started, int limit)
     {
         started.SignalAndWait();
@@ -42,10 +43,32 @@ internal static class PoolLimit
             ThreadPool.GetAvailableThreads(out int available, out _);
             int workers = ThreadPool.ThreadCount;
             bool isShort = limit - available >= workers && ThreadPool.PendingWorkItemCount > 0;
-            limit = isShort && CanStart(Spare) ? workers + Spare : workers;
-            SetLimits(Math.Min(Environment.ProcessorCount, limit), limit);
+            if (isShort && CanStart(Spare))
+            {
+                Grow(workers);
+            }
+
+            limit = ThreadPool.ThreadCount;
+            LimitTo(limit);
         }
     }
+
+    /// <summary>
+    /// Makes the pool start its new workers now, by raising its minimum. If it were only allowed to, it could start them much
+    /// later, when the trial no longer proves that the system has room for them.
+    /// </summary>
+    private static void Grow(int workers)
+    {
+        // The system still counts a trial thread for a moment after it was joined.
+        Thread.Sleep(s_moment);
+        SetLimits(workers + Spare, workers + Spare);
+        SpinWait.SpinUntil(() => ThreadPool.ThreadCount >= workers + Spare, s_moment);
+
+        // This lets the new workers sleep until the pool wants them. Otherwise a busy process would grow in every round.
+        LimitTo(workers);
+    }
+
+    private static void LimitTo(int workers) => SetLimits(Math.Min(Environment.ProcessorCount, workers), workers);
 
     /// <summary>The minimum must never exceed the maximum, whichever way they move.</summary>
     private static bool SetLimits(int least, int most)
