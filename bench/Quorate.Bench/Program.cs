@@ -31,7 +31,7 @@ args = chart is null ? args : args[2..];
 Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
-    .. ObservingRows.All, .. MaintenanceRows.All, .. ApiServerRows.All,
+    .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {

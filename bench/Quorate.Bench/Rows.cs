@@ -44,7 +44,11 @@ public static class Rows
         new("start-empty", Group.Own, (server, duration) =>
         {
             Thread.Sleep(duration);
-            return [new("ms", server.StartTime.TotalMilliseconds), new("own MiB when idle", server.OwnMiB())];
+            return
+            [
+                new("ms", server.StartTime.TotalMilliseconds), new("CPU ms", server.CpuTime().TotalMilliseconds),
+                new("own MiB when idle", server.OwnMiB()),
+            ];
         }),
         new("values-small", Group.Own, MemoryAfter(valueSize: 100)),
         new("values-large", Group.Own, MemoryAfter(valueSize: 1_000_000)),

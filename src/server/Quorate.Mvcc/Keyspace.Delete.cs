@@ -72,6 +72,7 @@ public sealed partial class Keyspace
         _changes.Add(history.Key);
         if (_leases.LeaseOf(history.Key) != 0)
         {
+            _state.Leases?.NoteChange(main);
             _leases.Attach(history.Key, 0);
         }
     }

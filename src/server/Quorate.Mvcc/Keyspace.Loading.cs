@@ -31,12 +31,18 @@ public sealed partial class Keyspace
         StoreState state = Load(leaseByKey);
         old.IsEnding = true;
         exchangeOthers?.Invoke();
+        old.Leases?.End();
         _leases.Reload(leaseByKey);
+        state.Leases = LeaseLookupOf(state, leaseByKey);
         Volatile.Write(ref _state, state);
         kept.Release();
         _compactions.Resume(state);
         Replaced?.Invoke();
     }
+
+    /// <summary>Returns null if a row names a lease that does not exist, because the lessor ignores such a key.</summary>
+    private Reading.LeaseLookup? LeaseLookupOf(StoreState state, Dictionary<byte[], long> leaseByKey) =>
+        leaseByKey.Values.All(lease => lease == 0 || _leases.Exists(lease)) ? new(state.Index, _leases.LeaseOf) : null;
 
     /// <param name="leaseByKey">Receives the lease id of each key that has a lease.</param>
     private StoreState Load(Dictionary<byte[], long> leaseByKey)

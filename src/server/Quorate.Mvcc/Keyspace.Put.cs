@@ -74,6 +74,7 @@ public sealed partial class Keyspace
         _changes.Add(new Change(history.Key, row, created));
         if (lease != oldLease)
         {
+            _state.Leases?.NoteChange(main);
             _leases.Attach(history.Key, lease);
         }
 

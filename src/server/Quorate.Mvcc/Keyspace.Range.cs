@@ -108,6 +108,6 @@ public sealed partial class Keyspace
     }
 
     private LazyResponse ResponseOf(IMessage message, in StoreReading reading, bool followsWrite = false) => new(message,
-        new OpenRead(OldStates, reading.View) { Holder = "response", FollowsWrite = followsWrite },
+        new OpenRead(OldStates, reading.View) { Holder = "response", FollowsWrite = followsWrite, Leases = reading.State.Leases },
         reading.State.PageCounts);
 }

@@ -31,6 +31,7 @@ public sealed partial class Keyspace
             _leases.Attach(key, lease);
         }
 
+        _state.Leases = LeaseLookupOf(_state, leaseByKey);
         _compactions.Resume(_state);
     }
 

@@ -23,6 +23,9 @@ internal sealed class StoreState(KeyIndex index)
 
     public KeyIndex Index => index;
 
+    /// <summary>Null if the lessor does not know the lease of every key. It is set before the state is published.</summary>
+    public Reading.LeaseLookup? Leases { get; set; }
+
     public long Revision
     {
         get => Volatile.Read(ref _revision);

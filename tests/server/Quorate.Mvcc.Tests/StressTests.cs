@@ -41,6 +41,8 @@ public sealed class StressTests : IDisposable
     {
         _ahead = new TestStore(LocalFileSystem.Instance, Path.Combine(_directory, "ahead"));
         _store = new TestStore(LocalFileSystem.Instance, Path.Combine(_directory, "store"));
+        _ahead.Leases.Grant(1, 60);
+        _store.Leases.Grant(1, 60);
     }
 
     public void Dispose()
@@ -157,7 +159,7 @@ public sealed class StressTests : IDisposable
             else
             {
                 string value = $"{revision}-{new string('v', random.Next(100))}";
-                var put = new PutRequest { Key = TestStore.Bytes(name), Value = TestStore.Bytes(value) };
+                var put = new PutRequest { Key = TestStore.Bytes(name), Value = TestStore.Bytes(value), Lease = revision % 2 };
                 request.Success.Add(new RequestOp { RequestPut = put });
                 changes.Add((name, value));
             }
@@ -229,8 +231,12 @@ public sealed class StressTests : IDisposable
     private void CompareTransaction(long past)
     {
         var range = new RangeRequest { Key = TestStore.Bytes("k"), RangeEnd = TestStore.Bytes("l"), Revision = past };
-        TxnResponse response = _store.Keyspace.ReadTxn(new TxnRequest { Success = { new RequestOp { RequestRange = range } } });
-        CompareAll(response.Responses[0].ResponseRange, past);
+        RequestOp[] reads = [new() { RequestRange = range }, new() { RequestRange = new(range) { KeysOnly = true } }];
+        TxnResponse response = _store.Keyspace.ReadTxn(new TxnRequest { Success = { reads } });
+        RangeResponse all = response.Responses[0].ResponseRange;
+        CompareAll(all, past);
+        all.Kvs.ToList().ForEach(pair => pair.Value = TestStore.Bytes(""));
+        Assert.Equal(all, response.Responses[1].ResponseRange);
     }
 
     private void CompareHash()

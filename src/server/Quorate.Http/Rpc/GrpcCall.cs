@@ -78,6 +78,13 @@ internal sealed class GrpcCall : ClientCall
     public Task SendAsync(IBody frame, CancellationToken cancellation) =>
         SendAsync(frame, isLast: false, cancellation.CanBeCanceled ? cancellation : CancellationToken);
 
+    /// <summary>Likewise, for a handler that encodes its messages itself and so bypasses the writer that records them.</summary>
+    public Task RecordAndSendAsync(IBody frame)
+    {
+        _observer.Sent(this, frame.Size - MessagePrefix.Length);
+        return SendAsync(frame, CancellationToken);
+    }
+
     /// <summary>
     /// Ends the call. For an error, sends its status as trailers, or as the whole response if nothing was sent yet.
     /// </summary>

@@ -17,13 +17,20 @@ public static class RowCodec
             + BytesSize(value.Length) + NumberSize(lease);
         byte[] bytes = GC.AllocateUninitializedArray<byte>(size);
         int position = 0;
+        Write(bytes, ref position, key, created, modified, version, value, lease);
+        return bytes;
+    }
+
+    /// <summary>Encodes a row into a buffer that has room for it, and advances the position.</summary>
+    internal static void Write(byte[] bytes, ref int position, ReadOnlySpan<byte> key, long created, long modified, long version,
+        ReadOnlySpan<byte> value, long lease)
+    {
         Bytes(bytes, ref position, 1, key);
         Number(bytes, ref position, 2, created);
         Number(bytes, ref position, 3, modified);
         Number(bytes, ref position, 4, version);
         Bytes(bytes, ref position, 5, value);
         Number(bytes, ref position, 6, lease);
-        return bytes;
     }
 
     /// <summary>

@@ -16,6 +16,9 @@ internal readonly struct KeyEntry
         _index = index;
     }
 
+    /// <summary>A smaller form of the entry, for long lists. <see cref="At"/> turns it back.</summary>
+    public (object Holder, int Index) Place => (_history ?? (object)_run!, _index);
+
     public byte[] Key => _history?.Key ?? _run!.Keys[_index];
 
     public int KeyLength => _history?.Key.Length ?? _run!.Keys.LengthAt(_index);
@@ -29,6 +32,20 @@ internal readonly struct KeyEntry
 
     /// <inheritdoc cref="KeyHistory.Version"/>
     public long Version => _history?.Version ?? _run!.VersionAt(_index);
+
+    public static KeyEntry At((object Holder, int Index) place) =>
+        place.Holder is KeyHistory history ? new KeyEntry(history) : new KeyEntry((PackedRun)place.Holder, place.Index);
+
+    /// <inheritdoc cref="KeyHistory.GenerationOf"/>
+    public (long Created, long Version)? GenerationOf(Revision put)
+    {
+        if (_history is not null)
+        {
+            return _history.GenerationOf(put);
+        }
+
+        return _run!.RevisionAt(_index) == put ? (_run.CreatedAt(_index), _run.VersionAt(_index)) : null;
+    }
 
     /// <summary>
     /// Finds the last revision at or before a main revision. Returns false if there is none, or if it is a deletion.

@@ -11,6 +11,8 @@ internal sealed class KeyHistory(byte[] key)
     private Revision _first;
     private Revision[]? _later;
     private int _count;
+    private long _created;
+    private long _version;
 
     /// <summary>
     /// The newest main revision if it is a put with sub-revision 0, as nearly all are; otherwise 0. One atomic read of it saves
@@ -26,10 +28,10 @@ internal sealed class KeyHistory(byte[] key)
     /// <summary>
     /// The create revision of the key's current generation, that is, since it was last created. Only the writer may read it.
     /// </summary>
-    public long Created { get; private set; }
+    public long Created => _created;
 
     /// <summary>The version of the key in its current generation; 0 after a deletion. Only the writer may read it.</summary>
-    public long Version { get; private set; }
+    public long Version => _version;
 
     public int Count => Volatile.Read(ref _count);
 
@@ -71,11 +73,22 @@ internal sealed class KeyHistory(byte[] key)
             _later[count - 1] = revision;
         }
 
-        Created = created;
-        Version = version;
         IsLive = !revision.IsTombstone;
         Volatile.Write(ref _newestPut, revision is { Sub: 0, IsTombstone: false } ? revision.Main : 0);
         Volatile.Write(ref _count, count + 1);
+        Volatile.Write(ref _created, created);
+        Volatile.Write(ref _version, version);
+    }
+
+    /// <summary>Returns the create revision and the version of a completed put; null if the history has a later change.</summary>
+    /// <remarks>
+    /// Any thread may call it. The writer publishes a revision before its numbers, and this method reads them in the opposite
+    /// order. If it has read a number of a later change, it therefore also sees that change, and returns null.
+    /// </remarks>
+    public (long Created, long Version)? GenerationOf(Revision put)
+    {
+        (long created, long version) = (Volatile.Read(ref _created), Volatile.Read(ref _version));
+        return TryGet(long.MaxValue, out Revision newest) && newest == put ? (created, version) : null;
     }
 
     /// <summary>
@@ -166,8 +179,8 @@ internal sealed class KeyHistory(byte[] key)
             _first = At(later, first),
             _count = _count - first,
             _newestPut = _newestPut,
-            Created = Created,
-            Version = Version,
+            _created = _created,
+            _version = _version,
             IsLive = IsLive,
             IsPacked = IsPacked,
         };

@@ -107,6 +107,21 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
         return message;
     }
 
+    /// <summary>
+    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="RowSet.TakeFirst"/> does. Only the
+    /// last message has the other fields (spec 02 §3). The result shares this response's read, and must not be disposed.
+    /// </summary>
+    public LazyResponse TakeStreamMessage(long maxCount, long maxSize)
+    {
+        using Lock.Scope step = read.Enter();
+        RowSet rows = _ownRows!.TakeFirst(maxCount, maxSize);
+        RangeResponse range = _ownRows.Count == 0 ? (RangeResponse)message : new RangeResponse();
+        return new LazyResponse(new RangeStreamResponse { RangeResponse = range }, read, pages)
+        {
+            _rowsOfParts = new(ReferenceEqualityComparer.Instance) { [range] = rows },
+        };
+    }
+
     public void Dispose() => read.Dispose();
 
     /// <summary>Returns the message inside the response to an operation; null if the operation was empty.</summary>
@@ -118,19 +133,12 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
         _ => operation.ResponseTxn,
     };
 
-    /// <summary>Copies the pair at a cursor.</summary>
-    public static KeyValue PairAt(in RowCursor cursor, bool keysOnly)
-    {
-        KeyValue pair = KeyValue.Parser.ParseFrom(cursor.Row.Span);
-        pair.Value = keysOnly ? ByteString.Empty : pair.Value;
-        return pair;
-    }
-
     private static void CopyPairs(object part, RowSet? rows)
     {
         for (RowCursor cursor = rows?.Start ?? default; cursor.HasRow; cursor.MoveNext())
         {
-            KeyValue pair = PairAt(cursor, rows!.KeysOnly);
+            KeyValue pair = KeyValue.Parser.ParseFrom(cursor.Row.Span);
+            pair.Value = rows!.KeysOnly ? ByteString.Empty : pair.Value;
             (part as RangeResponse)?.Kvs.Add(pair);
             (part as DeleteRangeResponse)?.PrevKvs.Add(pair);
             (part as PutResponse)?.PrevKv = pair;

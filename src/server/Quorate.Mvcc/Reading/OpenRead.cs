@@ -31,7 +31,13 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
 
     /// <summary>The size of the rows of the largest chunk in bytes. So much is needed to load any chunk again.</summary>
     private int _largestChunk;
+
+    /// <summary>The spare memory in which the rows of a keys-only chunk are built again, in bytes.</summary>
+    private int _buildingRoom;
     private long _maxCompaction = reading.Revision;
+
+    /// <summary>Null if leases must be read from the rows.</summary>
+    public LeaseLookup? Leases { get; init; }
 
     /// <inheritdoc cref="View"/>
     public KeyIndexView Index => _index ?? throw Failure;
@@ -98,6 +104,8 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
             _largestChunk = bytes;
         }
 
+        bytes += chunk.BuiltBytes;
+        _uncounted += _memory is null ? chunk.BuiltBytes : 0;
         if (_memory is null || (_keptBytes < MaxKept && _memory.TryAddSpare(bytes)))
         {
             (chunk.Rows, chunk.NextKept, _kept) = (rows, _kept, chunk);
@@ -110,12 +118,30 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
     {
         _loaded?.Rows = null;
         _loaded = chunk;
-        return chunk.Rows = Fetch(chunk.RevisionsIn(Index));
+        KeyEntry[]? keys = CanBuildAgain(chunk) ? new KeyEntry[chunk.Count] : null;
+        Revision[] revisions = chunk.RevisionsIn(Index, keys);
+        Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, chunk.Position, keys, revisions, out _);
+
+        // The client has been told the size. Index and rows disagree only if a damaged database has lost the lease of a key.
+        return chunk.Rows = chunk.BuiltBytes == 0 || RowSet.SizeOf(rows, keysOnly: true) == chunk.Size
+            ? rows : throw new EtcdException(StatusCode.Unavailable, "etcdserver: a key refers to a lease that does not exist");
     }
 
     public Row[] Fetch(ReadOnlySpan<Revision> revisions) => RowFetcher.Fetch(View, revisions);
 
     public RowParts PartsOf(Revision one) => RowCodec.Decode(RowFetcher.Fetch(View, one).Span);
+
+    /// <summary>Returns the create revision and the version of a put. It reads the row only if the key has changed.</summary>
+    public (long Created, long Version) GenerationOf(in KeyEntry key, Revision put)
+    {
+        if (key.GenerationOf(put) is { } known)
+        {
+            return known;
+        }
+
+        RowParts row = PartsOf(put);
+        return (row.Created, row.Version);
+    }
 
     public override bool Renew(in StateView newest)
     {
@@ -144,6 +170,19 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
         _view!.Release();
         (_view, _index) = (null, null);
         _memory?.Dispose();
+    }
+
+    /// <summary>Without spare memory, the read goes on with the stored rows, which take none.</summary>
+    private bool CanBuildAgain(RowChunk chunk)
+    {
+        if (chunk is { BuiltBytes: 0 } or { FirstKey: null }
+            || (chunk.BuiltBytes > _buildingRoom && _memory?.TryAddSpare(chunk.BuiltBytes - _buildingRoom) == false))
+        {
+            return false;
+        }
+
+        _buildingRoom = Math.Max(_buildingRoom, chunk.BuiltBytes);
+        return true;
     }
 
     private EtcdException Shortage() => FollowsWrite

@@ -57,9 +57,9 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
         if (read.Index.Find(request.Key.Span) is { } key && position.TryGet(key, out Revision revision))
         {
             Count = 1;
-            if (!request.CountOnly && Passes(revision))
+            if (!request.CountOnly && Passes(key, revision))
             {
-                Rows.Add([revision]);
+                Rows.Add([revision], [key], position);
             }
         }
     }
@@ -70,9 +70,10 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
     public IEnumerable<int> Steps()
     {
         RowRanking? ranking = Descends || request.SortTarget != SortTarget.Key
-            ? new RowRanking(read, request.SortTarget, Descends, OneBeyondLimit)
+            ? new RowRanking(read, position, request.SortTarget, Descends, OneBeyondLimit)
             : null;
-        foreach (int work in Walk(ranking))
+        var batch = new KeyBatch(request.KeysOnly);
+        foreach (int work in Walk(ranking, batch))
         {
             yield return work;
         }
@@ -82,8 +83,8 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
             yield break;
         }
 
-        read.Charge((long)ranking.Count * Unsafe.SizeOf<Revision>());
-        var sorted = new Revision[ranking.Count];
+        read.Charge((long)ranking.Count * Unsafe.SizeOf<(object, int)>());
+        var sorted = new (object, int)[ranking.Count];
         for (int place = sorted.Length - 1; place >= 0; place--)
         {
             yield return ranking.RemoveLast(out sorted[place]);
@@ -92,15 +93,22 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
         for (int from = 0; from < sorted.Length; from += Batch)
         {
             int count = Math.Min(Batch, sorted.Length - from);
-            Rows.Add(WithinLimit(sorted.AsSpan(from, count)));
+            for (int index = from; index < from + count; index++)
+            {
+                var key = KeyEntry.At(sorted[index]);
+                position.TryGet(key, out Revision revision);
+                batch.Add(key, revision);
+            }
+
+            Flush(batch, firstKey: null);
             yield return count;
         }
 
-        read.Charge(-(long)sorted.Length * Unsafe.SizeOf<Revision>());
+        read.Charge(-(long)sorted.Length * Unsafe.SizeOf<(object, int)>());
     }
 
     /// <summary>Visits the keys of the range, and passes them to the ranking if there is one, otherwise to the rows.</summary>
-    private IEnumerable<int> Walk(RowRanking? ranking)
+    private IEnumerable<int> Walk(RowRanking? ranking, KeyBatch batch)
     {
         byte[] start = request.Key.ToByteArray();
         byte[]? below = request.RangeEnd.Span is [0] ? null : request.RangeEnd.ToByteArray();
@@ -108,7 +116,6 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
         long? total = CountByIndex(start, below);
         bool isPage = wanted is > 0 and < long.MaxValue && position.IsWholeRevision;
         byte[]? firstOfBatch = null, firstOfNextPage = null;
-        var batch = new List<Revision>();
         int visited = 0, batchSize = FirstBatch;
         foreach (KeyEntry key in read.Index.Range(start, below))
         {
@@ -117,18 +124,18 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
                 break;
             }
 
-            if (position.TryGet(key, out Revision revision) && found++ < wanted && !More && Passes(revision))
+            if (position.TryGet(key, out Revision revision) && found++ < wanted && !More && Passes(key, revision))
             {
                 total ??= isPage && found == 1 ? pages.Find(position.Main, key.Key, below) : null;
                 firstOfNextPage = found == wanted ? key.Key : null;
                 if (ranking is not null)
                 {
-                    yield return ranking.Add(revision);
+                    yield return ranking.Add(key, revision);
                 }
                 else
                 {
                     firstOfBatch ??= key.Key;
-                    batch.Add(revision);
+                    batch.Add(key, revision);
                 }
             }
 
@@ -158,18 +165,9 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
             ? read.Index.CountLive(start, below, position.Main)
             : null;
 
-    private void Flush(List<Revision> batch, byte[]? firstKey)
+    private void Flush(KeyBatch batch, byte[]? firstKey)
     {
-        ReadOnlySpan<Revision> revisions = WithinLimit(CollectionsMarshal.AsSpan(batch));
-        if (HasFilter)
-        {
-            Rows.Add(revisions);
-        }
-        else if (firstKey is not null)
-        {
-            Rows.Add(revisions, firstKey, position);
-        }
-
+        Rows.Add(WithinLimit(batch.Revisions), batch.Keys, position, HasFilter ? null : firstKey);
         batch.Clear();
     }
 
@@ -180,11 +178,35 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
         return More ? revisions[..(int)Math.Min(room, revisions.Length)] : revisions;
     }
 
-    private bool Passes(Revision revision) => IsWithin(revision.Main, request.MinModRevision, request.MaxModRevision)
+    private bool Passes(in KeyEntry key, Revision revision) =>
+        IsWithin(revision.Main, request.MinModRevision, request.MaxModRevision)
         && ((request.MinCreateRevision | request.MaxCreateRevision) == 0
-            || IsWithin(read.PartsOf(revision).Created, request.MinCreateRevision, request.MaxCreateRevision));
+            || IsWithin(read.GenerationOf(key, revision).Created, request.MinCreateRevision, request.MaxCreateRevision));
 
     /// <summary>A bound of 0 is no bound.</summary>
     private static bool IsWithin(long value, long least, long most) =>
         (least == 0 || value >= least) && (most == 0 || value <= most);
+
+    /// <summary>What a step has found for <see cref="RowSet.Add"/>.</summary>
+    private readonly struct KeyBatch(bool keepsKeys)
+    {
+        private readonly List<Revision> _revisions = [];
+        private readonly List<KeyEntry>? _keys = keepsKeys ? [] : null;
+
+        public ReadOnlySpan<Revision> Revisions => CollectionsMarshal.AsSpan(_revisions);
+
+        public ReadOnlySpan<KeyEntry> Keys => CollectionsMarshal.AsSpan(_keys);
+
+        public void Add(in KeyEntry key, Revision revision)
+        {
+            _revisions.Add(revision);
+            _keys?.Add(key);
+        }
+
+        public void Clear()
+        {
+            _revisions.Clear();
+            _keys?.Clear();
+        }
+    }
 }

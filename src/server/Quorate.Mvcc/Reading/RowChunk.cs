@@ -18,6 +18,12 @@ internal sealed class RowChunk
 
     public ReadPosition Position { get; init; }
 
+    /// <inheritdoc cref="RowSet.Size"/>
+    public long Size { get; init; }
+
+    /// <summary>The bytes that <see cref="KeyRows"/> has allocated for the rows; 0 if all of them are stored ones.</summary>
+    public int BuiltBytes { get; init; }
+
     /// <summary>The following rows of the response.</summary>
     public RowChunk? Next { get; set; }
 
@@ -27,7 +33,8 @@ internal sealed class RowChunk
     /// <summary>The next of the chunks whose rows the read has kept.</summary>
     public RowChunk? NextKept { get; set; }
 
-    public Revision[] RevisionsIn(KeyIndexView index)
+    /// <param name="keys">Receives the keys, if the rows are those of consecutive ones.</param>
+    public Revision[] RevisionsIn(KeyIndexView index, KeyEntry[]? keys)
     {
         if (Revisions is not null)
         {
@@ -38,6 +45,7 @@ internal sealed class RowChunk
         int found = 0;
         foreach (KeyEntry key in index.Range(FirstKey!, null))
         {
+            keys?[found] = key;
             if (Position.TryGet(key, out revisions[found]) && ++found == Count)
             {
                 break;

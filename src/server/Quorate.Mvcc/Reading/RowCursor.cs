@@ -3,21 +3,25 @@ using Quorate.Mvcc.Backing;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>A place in the rows of a range. A copy of it remembers the place.</summary>
-internal struct RowCursor(OpenRead read, RowChunk? first)
+/// <param name="skipped">The rows of the first chunk that lie before the place.</param>
+/// <param name="count">The number of rows from there on.</param>
+internal struct RowCursor(OpenRead read, RowChunk? first, int skipped, long count)
 {
     /// <summary>Rows are stored by revision, so those of neighbouring keys are scattered over the file.</summary>
     private const int Lookahead = 6;
 
     private RowChunk? _chunk = first;
-    private int _index;
+    private int _index = skipped;
+    private long _left = count;
 
-    public readonly bool HasRow => _chunk is not null;
+    public readonly bool HasRow => _left > 0;
 
     /// <summary>The caller must be inside <see cref="StateHold.Enter"/>. The row is valid only until it leaves.</summary>
     public readonly Row Row => (_chunk!.Rows ?? read.Load(_chunk))[_index];
 
     public void MoveNext()
     {
+        _left--;
         if (++_index == _chunk!.Count)
         {
             (_chunk, _index) = (_chunk.Next, 0);

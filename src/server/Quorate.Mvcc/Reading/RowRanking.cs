@@ -16,6 +16,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     private const int PlacesPerCharge = 256;
 
     private readonly OpenRead _read;
+    private readonly ReadPosition _position;
     private readonly SortTarget _target;
     private readonly bool _descends;
     private readonly long _capacity;
@@ -26,9 +27,10 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     private long _comparedBytes;
 
     /// <param name="capacity">The number of first keys that are wanted.</param>
-    public RowRanking(OpenRead read, SortTarget target, bool descends, long capacity)
+    public RowRanking(OpenRead read, ReadPosition position, SortTarget target, bool descends, long capacity)
     {
         _read = read;
+        _position = position;
         _target = target;
         _descends = descends;
         _capacity = capacity;
@@ -38,9 +40,9 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     public int Count => _heap.Count;
 
     /// <summary>Adds the next key of the range. Returns the work done, as in <see cref="RangeScan.Steps"/>.</summary>
-    public int Add(Revision revision)
+    public int Add(in KeyEntry key, Revision revision)
     {
-        var candidate = new Candidate(FieldOf(revision), revision.Main, revision.Sub, _added++);
+        var candidate = new Candidate(FieldOf(key, revision), key.Place.Holder, key.Place.Index, _added++);
         if (_heap.Count == _capacity)
         {
             _heap.EnqueueDequeue(true, candidate);
@@ -57,7 +59,8 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     }
 
     /// <summary>Removes the key that comes last. Returns the work done.</summary>
-    public int RemoveLast(out Revision revision)
+    /// <param name="place">Its <see cref="KeyEntry.Place"/>.</param>
+    public int RemoveLast(out (object, int) place)
     {
         if (_heap.Count % PlacesPerCharge == 0)
         {
@@ -65,7 +68,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         }
 
         _heap.TryDequeue(out _, out Candidate last);
-        revision = last.Revision;
+        place = (last.Holder, last.Index);
         return TakeWork();
     }
 
@@ -74,7 +77,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         int order = x.Field.CompareTo(y.Field);
         if (order == 0 && _target == SortTarget.Value)
         {
-            ReadOnlySpan<byte> one = _read.PartsOf(x.Revision).Value, other = _read.PartsOf(y.Revision).Value;
+            ReadOnlySpan<byte> one = ValueOf(x), other = ValueOf(y);
             _comparedBytes += RangeScan.BytesPerKey + Math.Min(one.Length, other.Length);
             order = one.SequenceCompareTo(other);
         }
@@ -87,6 +90,12 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         return _descends ? order : -order;
     }
 
+    private ReadOnlySpan<byte> ValueOf(Candidate candidate)
+    {
+        _position.TryGet(KeyEntry.At((candidate.Holder, candidate.Index)), out Revision revision);
+        return _read.PartsOf(revision).Value;
+    }
+
     private int TakeWork()
     {
         int work = 1 + (int)(_comparedBytes / RangeScan.BytesPerKey);
@@ -95,14 +104,14 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     }
 
     /// <summary>Returns a number with the order of the sorted field. Of a value it has the first eight bytes.</summary>
-    private long FieldOf(Revision revision)
+    private long FieldOf(in KeyEntry key, Revision revision)
     {
         switch (_target)
         {
             case SortTarget.Version:
-                return _read.PartsOf(revision).Version;
+                return _read.GenerationOf(key, revision).Version;
             case SortTarget.Create:
-                return _read.PartsOf(revision).Created;
+                return _read.GenerationOf(key, revision).Created;
             case SortTarget.Mod:
                 return revision.Main;
             case SortTarget.Value:
@@ -117,8 +126,5 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     }
 
     /// <param name="Number">Its place in the order of the keys.</param>
-    internal readonly record struct Candidate(long Field, long Main, int Sub, int Number)
-    {
-        public Revision Revision => new(Main, Sub, IsTombstone: false);
-    }
+    internal readonly record struct Candidate(long Field, object Holder, int Index, int Number);
 }

@@ -16,6 +16,9 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
     private RowChunk? _first;
     private RowChunk? _last;
 
+    /// <summary>The rows of the first chunk that belong to an earlier set.</summary>
+    private int _skipped;
+
     /// <summary>Whether the response must leave out the values.</summary>
     public bool KeysOnly => keysOnly;
 
@@ -24,7 +27,7 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
     /// <summary>The size of the pairs as fields of a message, with their tags and lengths, in bytes.</summary>
     public long Size { get; private set; }
 
-    public RowCursor Start => new(read, _first);
+    public RowCursor Start => new(read, _first, _skipped, Count);
 
     /// <summary>Returns the size of an encoded pair without its value, in bytes.</summary>
     public static int SizeWithoutValue(in RowParts row) =>
@@ -32,35 +35,70 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
         + WireNumbers.FieldSize((ulong)row.Modified) + WireNumbers.FieldSize((ulong)row.Version)
         + WireNumbers.FieldSize((ulong)row.Lease);
 
-    /// <summary>Adds the rows of any revisions.</summary>
-    public void Add(ReadOnlySpan<Revision> revisions) =>
-        Add(new RowChunk { Count = revisions.Length, Revisions = revisions.ToArray() }, revisions,
-            revisions.Length * Unsafe.SizeOf<Revision>());
-
-    /// <summary>Adds the rows of consecutive keys.</summary>
-    public void Add(ReadOnlySpan<Revision> revisions, byte[] firstKey, ReadPosition position) =>
-        Add(new RowChunk { Count = revisions.Length, FirstKey = firstKey, Position = position }, revisions, firstKey.Length);
-
-    private void Add(RowChunk chunk, ReadOnlySpan<Revision> revisions, int memory)
+    /// <summary>Returns what rows add to <see cref="Size"/>.</summary>
+    public static long SizeOf(ReadOnlySpan<Row> rows, bool keysOnly)
     {
-        if (revisions.IsEmpty)
-        {
-            return;
-        }
-
-        read.Charge(ChunkSize + memory);
-        Row[] rows = read.Fetch(revisions);
         long size = 0;
         foreach (Row row in rows)
         {
             size += WireNumbers.NestedSize(keysOnly ? SizeWithoutValue(RowCodec.Decode(row.Span)) : row.Length);
         }
 
+        return size;
+    }
+
+    /// <summary>Adds the rows of some revisions.</summary>
+    /// <param name="keys">The key of each revision. Only a keys-only set needs them.</param>
+    /// <param name="firstKey">The first of the keys if they are consecutive at the position; otherwise null.</param>
+    public void Add(ReadOnlySpan<Revision> revisions, ReadOnlySpan<KeyEntry> keys, ReadPosition position, byte[]? firstKey = null)
+    {
+        if (revisions.IsEmpty)
+        {
+            return;
+        }
+
+        read.Charge(ChunkSize + (firstKey?.Length ?? revisions.Length * Unsafe.SizeOf<Revision>()));
+        int built = 0;
+        Row[] rows = keysOnly ? KeyRows.Build(read, position, keys, revisions, out built) : read.Fetch(revisions);
+        var chunk = new RowChunk
+        {
+            Count = rows.Length,
+            Revisions = firstKey is null ? revisions.ToArray() : null,
+            FirstKey = firstKey,
+            Position = position,
+            Size = SizeOf(rows, keysOnly),
+            BuiltBytes = built,
+        };
         read.Keep(chunk, rows);
-        Size += size;
+        Size += chunk.Size;
         Count += rows.Length;
         _last?.Next = chunk;
         _first ??= chunk;
         _last = chunk;
+    }
+
+    /// <summary>Moves the first pairs into a set of their own. The caller must be inside <see cref="StateHold.Enter"/>.</summary>
+    /// <param name="maxSize">In bytes. The pair that exceeds it is the last one.</param>
+    public RowSet TakeFirst(long maxCount, long maxSize)
+    {
+        var taken = new RowSet(read, keysOnly) { _first = _first, _skipped = _skipped };
+        while (_first is { } chunk && taken.Count < maxCount && taken.Size <= maxSize)
+        {
+            bool fits = _skipped == 0 && taken.Count + chunk.Count <= maxCount && taken.Size + chunk.Size <= maxSize;
+            if (!fits && _skipped == 0 && taken.Count >= RangeScan.Batch)
+            {
+                // A large set ends with a whole chunk, whose size is known without a look at its rows.
+                break;
+            }
+
+            int count = fits ? chunk.Count : 1;
+            taken.Size += fits ? chunk.Size : SizeOf([Start.Row], keysOnly);
+            taken.Count += count;
+            (_first, _skipped) = _skipped + count == chunk.Count ? (chunk.Next, 0) : (chunk, _skipped + count);
+        }
+
+        Count -= taken.Count;
+        Size -= taken.Size;
+        return taken;
     }
 }

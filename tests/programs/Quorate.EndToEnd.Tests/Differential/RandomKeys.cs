@@ -54,7 +54,7 @@ internal sealed class RandomKeys(Random random, State state)
             SortTarget = (RangeRequest.Types.SortTarget)random.Next(5),
             Serializable = random.Next(3) == 0,
             CountOnly = random.Next(12) == 0,
-            KeysOnly = random.Next(12) == 0,
+            KeysOnly = random.Next(3) == 0,
             MinModRevision = Bound(),
             MaxModRevision = Bound(),
             MinCreateRevision = Bound(),

@@ -329,6 +329,30 @@ public sealed class KeyServiceTests : IAsyncLifetime
                 StreamAsync(new() { Key = Bytes("k"), SortOrder = RangeRequest.Types.SortOrder.Descend, MinModRevision = 1 })));
     }
 
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 0)]
+    [InlineData(true, 4000)]
+    [InlineData(false, -1)]
+    public async Task The_messages_of_a_long_RangeStream_merge_into_the_response_of_Range(bool keysOnly, long limit)
+    {
+        foreach (int[] numbers in Enumerable.Range(0, 5000).Chunk(125))
+        {
+            IEnumerable<RequestOp> puts = numbers.Select(number =>
+                new RequestOp { RequestPut = new() { Key = Bytes($"k{number}"), Value = Bytes(new string('x', 700)) } });
+            _server.Keys.Txn(new TxnRequest { Success = { puts } });
+        }
+
+        var request = new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), KeysOnly = keysOnly, Limit = limit };
+        using AsyncServerStreamingCall<RangeStreamResponse> call = _server.Keys.RangeStream(request);
+        List<RangeStreamResponse> messages = await call.ResponseStream.ReadAllAsync().ToListAsync();
+
+        var merged = new RangeStreamResponse();
+        messages.ForEach(merged.MergeFrom);
+        Assert.InRange(messages.Count, 2, 12);
+        Assert.Equal(_server.Keys.Range(request), merged.RangeResponse);
+    }
+
     [Fact]
     public async Task RangeStream_with_a_sort_target_but_no_order_sorts_like_Range()
     {

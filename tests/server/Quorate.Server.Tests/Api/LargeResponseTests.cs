@@ -11,7 +11,7 @@ using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Protocol.Json;
 using Quorate.Server.Api.Gateway;
-using Quorate.Server.Api.Rpc;
+using Quorate.Server.Api.Services;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Server.Tests.Api;

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Reading;
+using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Api.Rpc;
 

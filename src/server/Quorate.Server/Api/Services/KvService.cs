@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Auth;
-using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
@@ -37,11 +37,10 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         }
 
         using var response = (LazyResponse)await await BeginRange(request, context);
-        using var client = new SlowClient(context.CancellationToken);
-        response.Read.Failed += client.End;
-        (context as ClientCall)?.Progressed += response.Read.Touch;
-        var chunks = new RangeChunks(response, services.Member.Options.MaxRequestBytes);
-        await client.SendAsync(chunks.SendAsync(responseStream, isWhole: request.Limit < 0, client.Token)).ConfigureAwait(false);
+
+        // This method has no JSON route, so its messages can go straight to the gRPC stream.
+        await RangeStreamSender.SendAsync((GrpcCall)context, response, services.Member.Options.MaxRequestBytes,
+            isWhole: request.Limit < 0).ConfigureAwait(false);
     }
 
     /// <summary>Checks a range, a put, a deletion or a transaction, and starts what it needs of the cluster.</summary>

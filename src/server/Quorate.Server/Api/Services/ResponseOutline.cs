@@ -50,6 +50,10 @@ internal sealed class ResponseOutline
         {
             case ResponseHeader header:
                 return SizeOf(header);
+            case RangeStreamResponse streamed:
+                return Nested(SizeOf(response, streamed.RangeResponse));
+            case RangeResponse { Header: null }:
+                return size;
             case RangeResponse range:
                 return size + Nested(SizeOf(range.Header)) + (range.More ? 2 : 0) + WireNumbers.FieldSize((ulong)range.Count);
             case PutResponse put:
@@ -87,6 +91,12 @@ internal sealed class ResponseOutline
                 WriteNumber(ResponseHeader.MemberIdFieldNumber, header.MemberId);
                 WriteNumber(ResponseHeader.RevisionFieldNumber, (ulong)header.Revision);
                 WriteNumber(ResponseHeader.RaftTermFieldNumber, header.RaftTerm);
+                break;
+            case RangeStreamResponse streamed:
+                WriteNested(RangeStreamResponse.RangeResponseFieldNumber, streamed.RangeResponse);
+                break;
+            case RangeResponse { Header: null }:
+                LeaveGap(RangeResponse.KvsFieldNumber, part);
                 break;
             case RangeResponse range:
                 WriteNested(RangeResponse.HeaderFieldNumber, range.Header);

@@ -3,9 +3,8 @@ using Quorate.Http.Rpc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol.Wire;
-using Quorate.Server.Api.Services;
 
-namespace Quorate.Server.Api.Rpc;
+namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// The body of a gRPC response with key-value pairs. The rows in the database are already encoded pairs (spec 01 §3), so they are

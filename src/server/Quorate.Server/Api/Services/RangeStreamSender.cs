@@ -1,0 +1,51 @@
+using Quorate.Http.Rpc;
+using Quorate.Mvcc.Reading;
+
+namespace Quorate.Server.Api.Services;
+
+/// <summary>
+/// Sends a planned range as the messages of RangeStream. Their number of pairs adapts to the size of the pairs (spec 02 §3).
+/// </summary>
+internal static class RangeStreamSender
+{
+    private const int FirstCount = 10;
+
+    /// <param name="targetSize">The intended size of a message in bytes.</param>
+    /// <param name="isWhole">Whether only the size ends a message, and not the number of its pairs.</param>
+    public static async Task SendAsync(GrpcCall call, LazyResponse response, long targetSize, bool isWhole)
+    {
+        response.Read.Failed += call.Stream.BreakOff;
+        call.Progressed += response.Read.Touch;
+        response.Prolong();
+        RowSet unsent = response.RowsOf(response.Message)!;
+        long count = isWhole ? int.MaxValue : FirstCount;
+        try
+        {
+            do
+            {
+                await response.Job.TurnAsync();
+                call.ThrowIfCancelled();
+                var body = new LazyBody(response.TakeStreamMessage(count, 2 * targetSize));
+                await call.RecordAndSendAsync(body).ConfigureAwait(false);
+                count = NextCount(count, body.MessageSize, targetSize);
+            }
+            while (unsent.Count > 0);
+        }
+        catch
+        {
+            // If the read was ended from outside, it knows the cause.
+            response.Read.ThrowIfEnded();
+            throw;
+        }
+    }
+
+    private static long NextCount(long count, long size, long targetSize)
+    {
+        if (size < targetSize / 2)
+        {
+            return Math.Min(2 * count, int.MaxValue);
+        }
+
+        return size > 2 * targetSize ? Math.Max(count / 2, 1) : count;
+    }
+}
