@@ -26,11 +26,13 @@ public sealed class EtcdApi
     private readonly ServiceContext _context;
     private readonly GrpcServices _services;
     private readonly GrpcDispatcher _dispatcher;
-    private readonly Lazy<JsonGateway>? _gateway;
+    private readonly Func<JsonGateway> _createGateway;
     private readonly HttpEndpoints _http;
     private readonly BrowserApi? _browser;
     private readonly OldClients _oldClients;
     private Http2Server? _http2;
+    private JsonGateway? _gateway;
+    private object? _gatewayLock;
 
     public EtcdApi(ServiceContext context, MemberMetrics metrics)
     {
@@ -41,14 +43,16 @@ public sealed class EtcdApi
         _http = new HttpEndpoints(context.Member, metrics);
         LimitMetrics.Register(metrics.Registry, context.Limits);
         _browser = BrowserApi.Create(context, _dispatcher);
-        _gateway = context.Options.EnableGateway
-            ? new Lazy<JsonGateway>(() => new JsonGateway(_services, context, metrics))
-            : null;
+        _createGateway = () => new JsonGateway(_services, context, metrics);
     }
 
     /// <summary>Whether calls are running whose clients still wait for a response, or receive one and make progress.</summary>
     internal bool HasWork =>
         _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
+
+    /// <summary>Null if it is disabled. The first JSON request creates it, because most members never get one.</summary>
+    private JsonGateway? Gateway =>
+        _context.Options.EnableGateway ? LazyInitializer.EnsureInitialized(ref _gateway, ref _gatewayLock, _createGateway) : null;
 
     /// <summary>Adds the configuration that a listener's web server needs.</summary>
     public void AddTo(IServiceCollection services) =>
@@ -79,12 +83,9 @@ public sealed class EtcdApi
         }
     }
 
-    /// <summary>Creates the JSON gateway, which the first calls do not need, before a request has to wait for it.</summary>
-    internal void PrepareGateway() => _ = _gateway?.Value;
-
-    /// <summary>The former name of <see cref="PrepareGateway"/>.</summary>
+    /// <summary>Creates the JSON gateway before a request has to wait for it.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Complete() => PrepareGateway();
+    public void Complete() => _ = Gateway;
 
     /// <summary>Reports to clients that watch the server's health that it is stopping, and ends endless calls.</summary>
     internal void Leave()
@@ -123,8 +124,8 @@ public sealed class EtcdApi
         }
 
         string path = context.Request.Path.Value ?? "/";
-        if (_gateway is not null && path.StartsWith("/v3", StringComparison.Ordinal)
-            && await _gateway.Value.TryHandleAsync(context, path))
+        if (path.StartsWith("/v3", StringComparison.Ordinal) && Gateway is { } gateway
+            && await gateway.TryHandleAsync(context, path))
         {
             return;
         }

@@ -68,7 +68,6 @@ public sealed partial class EtcdServer
 
         await waiting.HandOverAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
-        Supervisor.Observe("gateway", Task.Run(_api.PrepareGateway, CancellationToken.None));
     }
 
     /// <summary>A member whose writes wait for free space cannot become ready. It still serves what it has.</summary>

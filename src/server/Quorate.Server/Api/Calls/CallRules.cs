@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
@@ -39,25 +40,26 @@ internal sealed class CallRules(string fullName, ServiceContext services)
     }
 
     /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
-    public async Task<TResponse> RunAsync<TRequest, TResponse>(UnaryServerMethod<TRequest, TResponse> handler, TRequest request,
-        ServerCallContext call)
-        where TRequest : class
-        where TResponse : class
+    public async Task<IMessage> RunAsync(IUnaryHandler handler, IMessage request, ServerCallContext call)
     {
         using EndlessCall? endless = EndlessCall.Begin(_method, services, call);
         try
         {
             await AdmitAsync(request, call).ConfigureAwait(false);
-            TResponse response = await (RequestSpans.IsTraced
-                ? RequestSpans.AroundAsync((IMessage)request, () => handler(request, call))
-                : handler(request, call)).ConfigureAwait(false);
+            Task handling;
+            using (Activity? span = RequestSpans.Begin(request))
+            {
+                handling = handler.Start(request, call);
+                await handling.ConfigureAwait(false);
+            }
+
             if (_method.Right == RpcRight.User)
             {
                 // A report takes time, so it may contain what was written after the token was revoked.
                 await CheckCallerAsync(call).ConfigureAwait(false);
             }
 
-            return response;
+            return handler.ResponseOf(handling);
         }
         catch (Exception error)
         {

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Callers;
 
@@ -6,12 +7,13 @@ namespace Quorate.Server.Api.Calls;
 /// <summary>Puts each method under its <see cref="CallRules"/> when the services are bound, so that none can miss them.</summary>
 internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext services) : ServiceBinderBase
 {
+    /// <remarks>
+    /// A native executable builds the types that a generic virtual method uses at run time, for each pair of type arguments. That
+    /// would be a large part of a member's start. So unary methods are passed on with <see cref="IMessage"/> as both types.
+    /// </remarks>
     public override void AddMethod<TRequest, TResponse>(
-        Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler)
-    {
-        var rules = new CallRules(method.FullName, services);
-        binder.AddMethod(method, (request, call) => rules.RunAsync(handler!, request, call));
-    }
+        Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
+        AddUnary(method, new UnaryHandler<TRequest, TResponse>(method.RequestMarshaller, handler!));
 
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler)
@@ -27,4 +29,24 @@ internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext s
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>
         binder.AddMethod(method, new CallRules(method.FullName, services).Around(handler!));
+
+    private void AddUnary(IMethod method, IUnaryHandler handler)
+    {
+        var rules = new CallRules(method.FullName, services);
+        var messages = new Marshaller<IMessage>((message, output) => output.Complete(message.ToByteArray()), handler.Parse);
+        binder.AddMethod(new Method<IMessage, IMessage>(method.Type, method.ServiceName, method.Name, messages, messages),
+            (request, call) => rules.RunAsync(handler, request, call));
+    }
+
+    private sealed class UnaryHandler<TRequest, TResponse>(Marshaller<TRequest> requests,
+        UnaryServerMethod<TRequest, TResponse> handler) : IUnaryHandler
+        where TRequest : class
+        where TResponse : class
+    {
+        public IMessage Parse(DeserializationContext payload) => (IMessage)requests.ContextualDeserializer(payload);
+
+        public Task Start(IMessage request, ServerCallContext call) => handler((TRequest)request, call);
+
+        public IMessage ResponseOf(Task completed) => (IMessage)((Task<TResponse>)completed).Result;
+    }
 }

@@ -76,13 +76,6 @@ internal static class RequestSpans
         _ => null,
     };
 
-    /// <summary>Handles a request within its span.</summary>
-    public static async Task<T> AroundAsync<T>(IMessage request, Func<Task<T>> answer)
-    {
-        using Activity? span = Begin(request);
-        return await answer().ConfigureAwait(false);
-    }
-
     /// <summary>Adds an event to the span of the current request.</summary>
     public static void Mark(string moment)
     {

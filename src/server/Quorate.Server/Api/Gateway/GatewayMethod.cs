@@ -92,7 +92,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             throw new RpcException(MessagePrefix.TooLarge(bytes.Length, limits.MaxReceiveBytes));
         }
 
-        int parts = typeof(TRequest) == typeof(TxnRequest) ? TxnParts.Count(bytes) : 0;
+        int parts = RequestType == TxnRequest.Descriptor ? TxnParts.Count(bytes) : 0;
         RequestValidation.CheckParts(parts, limits.MaxTxnOperations);
         call.HoldRequest(((long)CallMemory.RequestCopies * bytes.Length) + ((long)parts * TxnParts.ParsedSize));
         return _parse(bytes);
