@@ -96,7 +96,7 @@ internal static class EntryPayload
     {
         try
         {
-            return InternalRaftRequest.Parser.ParseFrom(data.Span);
+            return AliasingParser.Parse(data);
         }
         catch (InvalidProtocolBufferException)
         {

@@ -238,6 +238,9 @@ internal sealed class OutgoingStream : IDisposable
         PipeWriter writer = _writer!;
         try
         {
+            // Otherwise the buffer would grow, and be copied, several times. The additions leave room for framing and TLS.
+            int expected = (int)Math.Min(Volatile.Read(ref _queuedBytes), MaxUnflushed);
+            _output?.Reserve(expected == 0 ? 0 : expected + (expected / 64) + 256);
             while (writer.UnflushedBytes < MaxUnflushed && TryDequeue(out Message? message))
             {
                 Write(writer, message);
