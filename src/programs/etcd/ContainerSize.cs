@@ -1,3 +1,5 @@
+using Quorate.Diagnostics.Supervision;
+
 namespace Quorate.Etcd;
 
 /// <summary>Tells the runtime when the memory limit of the container changes. By itself it reads the limit only once.</summary>
@@ -12,7 +14,7 @@ internal static class ContainerSize
     {
         for (string known = ReadLimits(); known.Length > 0;)
         {
-            await Task.Delay(s_interval).ConfigureAwait(false);
+            await Task.Delay(TimeProvider.System.Coalesce(s_interval)).ConfigureAwait(false);
             if (ReadLimits() is { Length: > 0 } limits && limits != known && TryRefresh())
             {
                 known = limits;

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication;
 
@@ -35,9 +34,9 @@ internal sealed class SilenceClock(MemberContext local)
 
         long now = Time.GetTimestamp();
         Volatile.Write(ref _hadLeaderAt, now);
-        foreach (ClusterMember peer in local.Cluster.Sorted)
+        foreach (ulong peer in local.Cluster.Members.Keys)
         {
-            _ = local.IsConnected(peer.Id) ? _silentSince.TryRemove(peer.Id, out _) : _silentSince.TryAdd(peer.Id, now);
+            _ = local.IsConnected(peer) ? _silentSince.TryRemove(peer, out _) : _silentSince.TryAdd(peer, now);
         }
     }
 

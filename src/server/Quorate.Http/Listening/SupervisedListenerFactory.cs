@@ -54,7 +54,7 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
 
             // The callbacks of a periodic timer would pile up in a busy pool, and then run together.
             _timer = time.CreateTimer(Check, null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-            _timer.Change(CheckInterval, Timeout.InfiniteTimeSpan);
+            _timer.Change(time.Coalesce(CheckInterval), Timeout.InfiniteTimeSpan);
 
             void Check(object? state)
             {
@@ -64,7 +64,7 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
                     supervisor.Fail("listener", abandoned);
                 }
 
-                _timer!.Change(CheckInterval, Timeout.InfiniteTimeSpan);
+                _timer!.Change(time.Coalesce(CheckInterval), Timeout.InfiniteTimeSpan);
             }
         }
 

@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
@@ -32,7 +33,7 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         bool hadAuthentication = false;
         for (int ticksLeft = TicksPerRound; ; ticksLeft--)
         {
-            await _options.Time.PauseAsync(s_tick, member.Ending).ConfigureAwait(false);
+            await _options.Time.PauseAsync(_options.Time.Coalesce(s_tick), member.Ending).ConfigureAwait(false);
             if (!member.IsReady || !ReferenceEquals(seen, member.Cluster))
             {
                 (seen, ticksLeft) = (member.Cluster, TicksAfterChange);

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Diagnostics.Metrics;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Operations.Corruption;
@@ -72,6 +73,7 @@ public sealed class BackgroundTasks : IAsyncDisposable
         using var timer = new PeriodicTimer(interval, _member.Options.Time);
         while (await timer.WaitForNextTickAsync(_ending.Token).ConfigureAwait(false))
         {
+            timer.Period = _member.Options.Time.Coalesce(interval);
             try
             {
                 await round(_ending.Token).ConfigureAwait(false);

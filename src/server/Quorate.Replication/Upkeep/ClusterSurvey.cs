@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
@@ -41,8 +42,8 @@ internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, A
                 : !hadLeader && await ExplainAsync().ConfigureAwait(false);
             hadLeader = hasLeader;
             await YieldToRestoreAsync().ConfigureAwait(false);
-            await _options.Time.PauseAsync(hasAsked ? s_interval : 2 * _options.ElectionTimeout, local.Ending)
-                .ConfigureAwait(false);
+            TimeSpan pause = hasAsked ? s_interval : 2 * _options.ElectionTimeout;
+            await _options.Time.PauseAsync(hasLeader ? _options.Time.Coalesce(pause) : pause, local.Ending).ConfigureAwait(false);
         }
     }
 

@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -29,8 +30,9 @@ internal sealed class PeerChecks(MemberContext local)
             for (long tick = 0; ; tick++)
             {
                 long start = local.Options.Time.GetTimestamp();
-                await local.Options.Time.PauseAsync(s_tick, local.Ending).ConfigureAwait(false);
-                _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - s_tick);
+                TimeSpan pause = local.Options.Time.Coalesce(s_tick);
+                await local.Options.Time.PauseAsync(pause, local.Ending).ConfigureAwait(false);
+                _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - pause);
                 if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
                     || _links.HasSuspect || !ReferenceEquals(checkedView, local.Cluster)
                     || !local.Cluster.Members.Keys.All(local.IsConnected)))

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Server.Hosting;
 
@@ -76,7 +77,7 @@ internal static class IdleMemory
         for (int tick = 0; tick < TicksPerRound; tick++)
         {
             int collections = GC.CollectionCount(0);
-            await Task.Delay(s_tick, stop).ConfigureAwait(false);
+            await Task.Delay(TimeProvider.System.Coalesce(s_tick), stop).ConfigureAwait(false);
             GCMemoryInfo last = GC.GetGCMemoryInfo();
             long young = GC.GetTotalMemory(forceFullCollection: false) - (last.HeapSizeBytes - last.FragmentedBytes);
             if (GC.CollectionCount(0) == collections && young >= QuietGarbage)

@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting.Certificates;
@@ -25,7 +26,8 @@ internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateU
         while (uses.Count > 0 && !member.Ending.IsCancellationRequested)
         {
             Check(DateTimeOffset.UtcNow);
-            await Task.Delay(s_interval, member.Ending).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeProvider.System.Coalesce(s_interval), member.Ending)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
