@@ -7,4 +7,8 @@ namespace Quorate.Auth;
 /// <param name="SimpleTokenTtl">How long an unused simple token stays valid.</param>
 /// <param name="BcryptCost">The cost of new password hashes, from 4 to 31. Each step doubles the time.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AuthOptions(string Token, TimeSpan SimpleTokenTtl, int BcryptCost);
+public sealed record AuthOptions(string Token, TimeSpan SimpleTokenTtl, int BcryptCost)
+{
+    /// <summary>Returns the memory that simple tokens may take; null for no limit.</summary>
+    internal Func<long>? MaxTokenBytes { get; init; }
+}

@@ -31,7 +31,7 @@ public sealed partial class AuthStore
         _verifier = new PasswordVerifier(time, Matches);
         _tokens = options.Token.Split(',')[0] switch
         {
-            "simple" => new SimpleTokens(time, options.SimpleTokenTtl),
+            "simple" => new SimpleTokens(time, options.SimpleTokenTtl, options.MaxTokenBytes),
             "jwt" => new JwtTokens(time, options.Token),
             "" => new NoTokens(),
             _ => throw new AuthException("auth: invalid auth options"),

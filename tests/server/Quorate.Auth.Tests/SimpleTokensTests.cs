@@ -4,6 +4,24 @@ namespace Quorate.Auth.Tests;
 
 public sealed class SimpleTokensTests
 {
+    [Fact]
+    public void A_client_that_logs_in_for_each_call_displaces_only_its_own_old_tokens()
+    {
+        var tokens = new SimpleTokens(TimeProvider.System, TimeSpan.FromDays(1), () => 100 * SimpleTokens.TokenSize);
+        string LogIn(string user) => tokens.Assign(user, tokens.NewPrefix(), 1, 1);
+        string idle = LogIn("other"), inUse = LogIn("shared"), first = LogIn("shared");
+
+        for (int login = 0; login < 1000; login++)
+        {
+            Assert.NotNull(tokens.Resolve(LogIn("shared"), 1));
+            Assert.True(login % 40 != 0 || tokens.Resolve(inUse, 1) is not null);
+        }
+
+        string late = LogIn("other");
+        Assert.Equal(100, tokens.Count);
+        Assert.Equal(["other", "other", null], new[] { idle, late, first }.Select(token => tokens.Resolve(token, 1)?.User));
+    }
+
     [Theory]
     [InlineData(3600, 299, true)]
     [InlineData(-3600, 301, false)]

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 
 namespace Quorate.Auth.Tokens;
@@ -8,24 +9,49 @@ namespace Quorate.Auth.Tokens;
 /// Tokens of random letters and a log index. Every member stores all of them, and deletes a token that was not used for some time
 /// (spec 03 §6.4).
 /// </summary>
-internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
+/// <remarks>
+/// Logins are replicated, so a client that logs in for each call could fill the memory of all members at once. At the limit, a
+/// new token therefore replaces an old one of the user who has the most. No login is refused, and the client of the old token
+/// logs in again, as after its expiry. Any thread may resolve tokens, but only the applier adds and forgets them.
+/// </remarks>
+/// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
+internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokens
 {
+    /// <summary>In bytes: a token with its places in the tables.</summary>
+    public const int TokenSize = 200;
+
     private const string Letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     private const int PrefixLength = 16;
 
     private readonly ConcurrentDictionary<string, Entry> _tokens = new();
+
+    /// <summary>The tokens of each user, in the order in which they are considered for eviction.</summary>
+    private readonly Dictionary<string, Queue<Entry>> _byUser = [];
+
+    /// <summary>The longest of those queues, as far as the logins since the last sweep have shown.</summary>
+    private Queue<Entry> _longest = [];
+    private int _count;
     private long _sweptAt = time.GetTimestamp();
 
     /// <summary>Includes expired tokens that are not deleted yet.</summary>
-    public int Count => _tokens.Count;
+    public int Count => _count;
 
     public string NewPrefix() => RandomNumberGenerator.GetString(Letters, PrefixLength);
 
     public string Assign(string user, string prefix, ulong index, ulong revision)
     {
         string token = string.Create(CultureInfo.InvariantCulture, $"{prefix}.{index}");
-        _tokens[token] = new Entry(user, time.GetTimestamp());
         Sweep();
+        Queue<Entry> own = CollectionsMarshal.GetValueRefOrAddDefault(_byUser, user, out _) ??= [];
+        _longest = own.Count >= _longest.Count ? own : _longest;
+        if ((long)_count * TokenSize >= maxBytes?.Invoke())
+        {
+            Evict(_longest);
+        }
+
+        // All tokens of a user share one copy of the name.
+        own.Enqueue(_tokens[token] = new Entry(token, own.TryPeek(out Entry? other) ? other.User : user, time.GetTimestamp()));
+        _count++;
         return token;
     }
 
@@ -43,7 +69,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
             return null;
         }
 
-        entry.LastUse = now;
+        (entry.LastUse, entry.Uses) = (now, Math.Min(entry.Uses + 1, Entry.Reused));
         return (entry.User, currentRevision);
     }
 
@@ -56,42 +82,80 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl) : ITokens
             : 0;
     }
 
-    public void Forget(string user)
+    public void Forget(string user) => RemoveWhere(entry => entry.User == user);
+
+    public void ForgetAll() => RemoveWhere(_ => true);
+
+    /// <summary>Removes the oldest token, but gives a second chance to those that were reused since their last one.</summary>
+    private void Evict(Queue<Entry> queue)
     {
-        foreach ((string token, Entry entry) in _tokens)
+        for (int chances = queue.Count; queue.TryDequeue(out Entry? oldest); chances--)
         {
-            if (entry.User == user)
+            if (chances == 0 || oldest.Uses < Entry.Reused)
             {
-                _tokens.TryRemove(token, out _);
+                Remove(oldest);
+                return;
             }
+
+            oldest.Uses = Entry.Reused - 1;
+            queue.Enqueue(oldest);
         }
     }
-
-    public void ForgetAll() => _tokens.Clear();
 
     /// <summary>Only frees memory, so a few times per lifetime is enough.</summary>
     private void Sweep()
     {
         long now = time.GetTimestamp();
-        if (time.GetElapsedTime(_sweptAt, now) < ttl / 4)
+        if (time.GetElapsedTime(_sweptAt, now) >= ttl / 4)
         {
-            return;
+            _sweptAt = now;
+            RemoveWhere(entry => time.GetElapsedTime(entry.LastUse, now) > ttl);
         }
+    }
 
-        _sweptAt = now;
-        foreach ((string token, Entry entry) in _tokens)
+    private void RemoveWhere(Predicate<Entry> isGone)
+    {
+        _longest = [];
+        foreach ((string user, Queue<Entry> queue) in _byUser)
         {
-            if (time.GetElapsedTime(entry.LastUse, now) > ttl)
+            for (int left = queue.Count; left > 0; left--)
             {
-                _tokens.TryRemove(token, out _);
+                Entry entry = queue.Dequeue();
+                if (isGone(entry))
+                {
+                    Remove(entry);
+                }
+                else
+                {
+                    queue.Enqueue(entry);
+                }
+            }
+
+            _longest = queue.Count > _longest.Count ? queue : _longest;
+            if (queue.Count == 0)
+            {
+                _byUser.Remove(user);
             }
         }
     }
 
-    private sealed class Entry(string user, long lastUse)
+    private void Remove(Entry entry)
     {
+        _tokens.TryRemove(entry.Token, out _);
+        _count--;
+    }
+
+    private sealed class Entry(string token, string user, long lastUse)
+    {
+        /// <summary>One use says nothing, because a client that logs in for each call uses each token once.</summary>
+        public const int Reused = 2;
+
+        public string Token => token;
+
         public string User => user;
 
         public long LastUse { get; set; } = lastUse;
+
+        public int Uses { get; set; }
     }
 }

@@ -33,7 +33,10 @@ internal sealed class ReplicatedState
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
         Watches = new WatchHub(Keyspace) { Supervisor = options.Supervisor };
-        var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost);
+        var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost)
+        {
+            MaxTokenBytes = () => options.HeapBytes / 8,
+        };
         Auth = new AuthStore(backend, authOptions, options.Time) { OrdersByEnd = () => cluster.View.IsAtLeast(7) };
         Alarms = new AlarmStore(backend, id, options.NumberFileOf("alarm"));
         Requests = new RequestApplier(backend, Keyspace, Leases, Auth, Alarms, cluster, log)
