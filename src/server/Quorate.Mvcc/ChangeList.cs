@@ -10,6 +10,18 @@ internal sealed class ChangeList(object[] items) : IReadOnlyList<Change>
 
     public Change this[int index] => items[index] as Change ?? new Change((byte[])items[index], null, 0);
 
+    /// <summary>Returns the bytes of all rows, plus an overhead for each.</summary>
+    public long SizeOfPuts(int overhead)
+    {
+        long size = 0;
+        foreach (object item in items)
+        {
+            size += item is Change put ? overhead + put.Row!.Length : 0;
+        }
+
+        return size;
+    }
+
     public IEnumerator<Change> GetEnumerator()
     {
         for (int index = 0; index < Count; index++)

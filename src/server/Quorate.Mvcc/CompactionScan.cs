@@ -16,8 +16,8 @@ namespace Quorate.Mvcc;
 /// <param name="previous">The revision of the compaction before; null after a restart, when rows of the hash may be gone.</param>
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
-    private readonly KeyIndexView _index = state.Index.Published;
-    private readonly KeptRevisions _kept = new(state.Index.Published, revision);
+    private KeyIndexView? _index = state.Index.Published;
+    private KeptRevisions? _kept = new(state.Index.Published, revision);
     private HistoryHash? _hash;
     private long? _next;
     private volatile bool _isComplete;
@@ -31,7 +31,7 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     /// <summary>The rows that each step has found to delete.</summary>
     public ConcurrentQueue<List<Revision>> Obsolete { get; } = new();
 
-    public KeyHash? Hash => _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
+    public KeyHash? Hash { get; private set; }
 
     /// <summary>
     /// Reads whole revisions until it has seen this many rows or a MiB. Returns the number of rows. With many keys, the first
@@ -39,12 +39,12 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     /// </summary>
     public int Step(BackendView view, int rows)
     {
-        if (!_kept.Collect())
+        if (!_kept!.Collect())
         {
             return 0;
         }
 
-        _hash ??= previous is null ? null : new HistoryHash(_index, revision, previous.Value, isOfCompaction: true);
+        _hash ??= previous is null ? null : new HistoryHash(_index!, revision, previous.Value, isOfCompaction: true);
         List<Revision> obsolete = [];
         int seen = 0;
         _next = view.VisitSome(_next ?? 0, rows, BackgroundPace.BytesPerStep, (main, sub, isTombstone, value) =>
@@ -70,7 +70,15 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
             Obsolete.Enqueue(obsolete);
         }
 
-        _isComplete = _next is null || _next > revision;
+        if (_next is null || _next > revision)
+        {
+            Hash = _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
+
+            // The old view would keep each history that the compaction now replaces, and so double the index.
+            (_index, _kept, _hash) = (null, null, null);
+            _isComplete = true;
+        }
+
         return seen;
     }
 }

@@ -22,7 +22,9 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     private readonly Queue<(long Revision, long Previous)> _waitingCompactions = [];
     private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
     private volatile CompactionScan? _scan;
-    private IEnumerator<KeyHistory>? _keysToCompact;
+
+    /// <summary>Where the next step continues in the index; null before the first.</summary>
+    private (byte[] Key, bool IsInRun)? _nextKey;
     private long _compactedRows;
 
     /// <summary>The number of rows that compactions have removed since the start.</summary>
@@ -116,7 +118,7 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     {
         _waitingCompactions.Clear();
         _scan = null;
-        _keysToCompact = null;
+        _nextKey = null;
     }
 
     /// <summary>Continues a compaction that the database records as unfinished.</summary>
@@ -135,22 +137,29 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
     private bool CompactIndex(StoreState state, long revision, int keys)
     {
-        // A published view never changes, so it can be enumerated over many steps. Keys that are added later have no history
-        // before the compaction.
-        _keysToCompact ??= state.Index.Published.Histories().GetEnumerator();
+        // Each step begins in the newest view. One view for all steps would keep every replaced history until the end.
+        (byte[] from, bool isInRun) = _nextKey ?? ([], false);
         long start = Stopwatch.GetTimestamp();
         var removed = new List<Revision>();
-        int count = 0;
-        for (; count < keys && _keysToCompact.MoveNext(); count++)
+        _nextKey = null;
+
+        // Newer keys have nothing to remove. If they counted, a client that keeps adding some could hold up the end for ever.
+        foreach ((KeyHistory history, bool inRun) in state.Index.Published.Histories(from, isInRun)
+            .Where(each => each.History.Oldest.Main <= revision))
         {
-            state.Index.Compact(_keysToCompact.Current.Key, revision, removed);
+            if (keys-- == 0)
+            {
+                _nextKey = (history.Key, inRun);
+                break;
+            }
+
+            state.Index.Compact(history.Key, revision, removed);
         }
 
-        _keysToCompact = count < keys ? null : _keysToCompact;
         state.Index.Publish(state.Revision);
         LastIndexStep = Stopwatch.GetElapsedTime(start);
         Volatile.Write(ref _compactedRows, _compactedRows + removed.Count);
-        return _keysToCompact is not null;
+        return _nextKey is not null;
     }
 
     private CompactionScan? NextScan(StoreState state) =>

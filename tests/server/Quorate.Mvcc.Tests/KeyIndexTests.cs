@@ -172,7 +172,7 @@ public sealed class KeyIndexTests
             if (next % 500 == 0)
             {
                 Volatile.Write(ref compacted, next - random.Next(100));
-                foreach (KeyHistory each in index.Published.Histories())
+                foreach ((KeyHistory each, _) in index.Published.Histories([], isInRun: false))
                 {
                     index.Compact(each.Key, compacted, []);
                 }
@@ -233,7 +233,7 @@ public sealed class KeyIndexTests
     private void Compact(KeyIndex index, long at)
     {
         var removed = new List<Revision>();
-        foreach (KeyHistory history in index.Published.Histories())
+        foreach ((KeyHistory history, _) in index.Published.Histories([], isInRun: false))
         {
             index.Compact(history.Key, at, removed);
         }

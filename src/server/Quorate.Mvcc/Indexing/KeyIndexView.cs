@@ -80,24 +80,29 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
     }
 
     /// <summary>
-    /// Returns all histories, for a compaction; keys without a history have nothing to compact. Some histories are returned
-    /// twice.
+    /// Returns the histories from a place on, for a compaction; keys without a history have nothing to compact. Those in the tree
+    /// come first, and then those of packed keys, so some are returned twice.
     /// </summary>
-    public IEnumerable<KeyHistory> Histories()
+    /// <remarks>
+    /// A walk may continue in a later view. It then misses no history with several revisions: those never leave the tree or their
+    /// run, until a compaction has shortened them.
+    /// </remarks>
+    public IEnumerable<(KeyHistory History, bool IsInRun)> Histories(byte[] from, bool isInRun)
     {
-        foreach (KeyHistory history in changed.Range([], null))
+        foreach (KeyHistory history in isInRun ? [] : changed.Range(from, null))
         {
-            yield return history;
+            yield return (history, false);
         }
 
-        for (int number = 0; number < packed.RunCount; number++)
+        from = isInRun ? from : [];
+        for (int number = packed.RunOf(from); number < packed.RunCount; number++)
         {
             PackedRun run = packed[number];
-            for (int index = 0; run.HistoryCount > 0 && index < run.Count; index++)
+            for (int index = run.Keys.LowerBound(from); run.HistoryCount > 0 && index < run.Count; index++)
             {
                 if (run.HistoryAt(index) is { } history)
                 {
-                    yield return history;
+                    yield return (history, true);
                 }
             }
         }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Threading.Channels;
 using Quorate.Diagnostics.Supervision;
@@ -24,9 +23,12 @@ public sealed class WatchHub
     /// <summary>Segments serve a wave of reconnecting clients. A longer wave pays one more scan for each period.</summary>
     private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
 
+    /// <summary>Changes that have waited for so long are no longer distributed one by one.</summary>
+    private static readonly TimeSpan s_maxDelay = TimeSpan.FromSeconds(1);
+
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
-    private readonly ConcurrentQueue<(long Revision, IReadOnlyList<Change> Changes)> _queue = new();
+    private readonly ChangeQueue _queue = new();
     private readonly Channel<bool> _signal =
         Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly Lock _lock = new();
@@ -244,7 +246,7 @@ public sealed class WatchHub
             return;
         }
 
-        _queue.Enqueue((revision, changes));
+        _queue.Enqueue(revision, changes);
         _signal.Writer.TryWrite(true);
     }
 
@@ -308,16 +310,55 @@ public sealed class WatchHub
     {
         lock (_lock)
         {
-            if (_hasFailed || !_queue.TryDequeue(out (long Revision, IReadOnlyList<Change> Changes) next))
+            if (_hasFailed || !_queue.TryDequeue(out ChangeQueue.Item next))
             {
                 return false;
             }
 
             _hasFailed = true;
-            Volatile.Write(ref _dispatched, next.Revision);
-            Distribute(next.Revision, next.Changes, idle);
+            if (_queue.Bytes > _ownAccount.Budget.Limit / 4 || (_isRunning && next.Age > s_maxDelay))
+            {
+                LeaveOutQueued(next, idle);
+            }
+            else
+            {
+                Volatile.Write(ref _dispatched, next.Revision);
+                Distribute(next.Revision, next.Changes, idle);
+            }
+
             _hasFailed = false;
             return true;
+        }
+    }
+
+    /// <summary>
+    /// Empties the queue when the hub cannot keep up. The callers that watch one of its keys read these revisions from the store
+    /// instead. That takes the hub one step for each of them, not one for each revision, and all others stay up to date.
+    /// </summary>
+    private void LeaveOutQueued(ChangeQueue.Item next, List<WatchFeed> idle)
+    {
+        (long from, long last) = (next.Revision, _keyspace.Revision);
+        HashSet<WatchGroup> concerned = [];
+        do
+        {
+            Volatile.Write(ref _dispatched, next.Revision);
+            foreach (Change change in next.Changes)
+            {
+                _groups.Find(change.Key, _found);
+                concerned.UnionWith(_found);
+            }
+        }
+        while (_dispatched < last && _queue.TryDequeue(out next));
+
+        foreach (WatchGroup first in concerned)
+        {
+            for (WatchGroup? group = first; group is not null; group = group.Following)
+            {
+                if (group.Feed.Backlog.AddGap(from, _dispatched))
+                {
+                    idle.Add(group.Feed);
+                }
+            }
         }
     }
 
