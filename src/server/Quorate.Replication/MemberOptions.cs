@@ -92,8 +92,15 @@ public sealed record MemberOptions
     /// <summary>Number of applied entries between two snapshots on disk.</summary>
     public ulong SnapshotCount { get; init; } = 10_000;
 
-    /// <summary>Bytes of applied entries after which a snapshot is taken, however few they are: two files of the log.</summary>
-    public long SnapshotBytes { get; init; } = 2 * Storage.Wal.WriteAheadLog.SegmentSize;
+    /// <summary>
+    /// Bytes of applied entries after which a snapshot is taken, however few they are. A restart loads them all, so the default
+    /// is an eighth of the available memory, and at most two files of the log.
+    /// </summary>
+    public long SnapshotBytes
+    {
+        get => field >= 0 ? field : Math.Min(HeapBytes / 8, 2 * Storage.Wal.WriteAheadLog.SegmentSize);
+        init;
+    } = -1;
 
     /// <summary>Number of entries that stay in memory after a snapshot, for slow followers.</summary>
     public ulong SnapshotCatchUpEntries { get; init; } = 5_000;
@@ -119,6 +126,9 @@ public sealed record MemberOptions
 
     /// <summary>The part of that memory that is available for objects now, in bytes.</summary>
     internal long HeapBytes => Fairness.ProcessMemory.HeapWithin(MemoryBytes);
+
+    /// <inheritdoc cref="Fairness.ProcessMemory.IsShort"/>
+    internal Func<bool> IsMemoryShort { get; init; } = () => Fairness.ProcessMemory.IsShort;
 
     /// <summary>The storage quota in bytes; 0 for etcd's default of 2 GiB, a negative number for no quota.</summary>
     public long QuotaBackendBytes { get; init; }

@@ -18,7 +18,7 @@ internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Boo
     private readonly SnapshotFiles _files = start.Snapshots;
     private readonly WriteAheadLog _wal = start.Wal;
     private ulong _snapshotIndex = start.SnapshotIndex;
-    private long _bytesSinceSnapshot;
+    private long _bytesSinceSnapshot = start.AppliedBytes;
     private bool _mustSnapshot;
 
     /// <summary>Makes the next snapshot due, however few entries it replaces.</summary>

@@ -238,6 +238,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             Applied = applied,
             AppliedTerm = applied > start.Index ? entries[(int)(applied - start.Index - 1)].Term : start.Term,
             SnapshotIndex = start.Index,
+            AppliedBytes = entries.Where(entry => entry.Index <= applied).Sum(entry => (long)entry.Data.Length),
             IsRestart = true,
         };
     }

@@ -36,6 +36,9 @@ internal sealed record Bootstrapped
 
     public ulong SnapshotIndex { get; init; }
 
+    /// <summary>The size of the entries after that snapshot which the database already has.</summary>
+    public long AppliedBytes { get; init; }
+
     /// <summary>Members that peers have reported to a joining member, which has no log yet.</summary>
     public IReadOnlyList<ClusterMember> Remotes { get; init; } = [];
 

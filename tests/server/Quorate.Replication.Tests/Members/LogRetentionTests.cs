@@ -89,6 +89,44 @@ public sealed class LogRetentionTests
         _cluster.Until(() => VirtualCluster.Peek(slow, "last") == "1");
     }
 
+    [Theory]
+    [InlineData(false, 30, 31)]
+    [InlineData(true, 0, 13)]
+    public void Entries_for_a_stopped_follower_give_way_only_when_a_small_heap_is_short(bool isShort, int least, int most)
+    {
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            machine.Adjust = options => options with { MemoryBytes = 128 << 20, IsMemoryShort = () => isShort };
+            machine.Start();
+        }
+
+        _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+        _cluster.Machines.First(machine => machine != _cluster.Leader).Crash();
+
+        Write(30, 1_000_000);
+
+        Assert.InRange(_cluster.Leader.Running.Loop.Node.LogEntries.Bytes / 1_000_000, least, most);
+    }
+
+    [Fact]
+    public void The_entries_that_a_start_loads_stay_within_an_eighth_of_the_heap_across_restarts()
+    {
+        var cluster = new VirtualCluster("a");
+        cluster[0].Adjust = options => options with { MemoryBytes = 128 << 20 };
+        for (int run = 0; run < 2; run++)
+        {
+            cluster[0].Start();
+            cluster.Until(() => cluster[0].Running.IsReady);
+            Enumerable.Range(0, 8).ToList().ForEach(_ => cluster.Put(cluster[0], "key", new string('v', 1_000_000)));
+            cluster.RunFor(TimeSpan.FromSeconds(3));
+            cluster[0].Stop();
+        }
+
+        cluster[0].Start();
+
+        Assert.InRange(cluster[0].Running.Loop.Node.LogEntries.Bytes, 1_000_000, 12 << 20);
+    }
+
     private void Start(long maxEntryBytes, long maxBacklogBytes = long.MaxValue, ulong catchUpEntries = 10)
     {
         foreach (VirtualMember machine in _cluster.Machines)

@@ -23,7 +23,7 @@ internal sealed class MemberFlags(FlagReader flags)
 
     public Flag<long> SnapshotCount { get; } = flags.Unsigned("snapshot-count", "10000",
         "Number of applied log entries after which a snapshot is written to disk. A snapshot is also written after 128 MB of "
-        + "entries.");
+        + "entries, or sooner if memory is small.");
 
     public Flag<long> SnapshotCatchUpEntries { get; } = flags.Unsigned("snapshot-catchup-entries", "5000",
         "Number of log entries to keep after a snapshot, so that slow followers can catch up without receiving the snapshot.");
