@@ -13,7 +13,7 @@ internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext s
     /// </remarks>
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
-        AddUnary(method, new UnaryHandler<TRequest, TResponse>(method.RequestMarshaller, handler!));
+        AddUnary(method, method.RequestMarshaller.ContextualDeserializer, new UnaryHandler<TRequest, TResponse>(handler!));
 
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler)
@@ -30,23 +30,12 @@ internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext s
         Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>
         binder.AddMethod(method, new CallRules(method.FullName, services).Around(handler!));
 
-    private void AddUnary(IMethod method, IUnaryHandler handler)
+    private void AddUnary(IMethod method, Func<DeserializationContext, object> parse, IUnaryHandler handler)
     {
         var rules = new CallRules(method.FullName, services);
-        var messages = new Marshaller<IMessage>((message, output) => output.Complete(message.ToByteArray()), handler.Parse);
+        var messages = new Marshaller<IMessage>(
+            (message, output) => output.Complete(message.ToByteArray()), input => (IMessage)parse(input));
         binder.AddMethod(new Method<IMessage, IMessage>(method.Type, method.ServiceName, method.Name, messages, messages),
             (request, call) => rules.RunAsync(handler, request, call));
-    }
-
-    private sealed class UnaryHandler<TRequest, TResponse>(Marshaller<TRequest> requests,
-        UnaryServerMethod<TRequest, TResponse> handler) : IUnaryHandler
-        where TRequest : class
-        where TResponse : class
-    {
-        public IMessage Parse(DeserializationContext payload) => (IMessage)requests.ContextualDeserializer(payload);
-
-        public Task Start(IMessage request, ServerCallContext call) => handler((TRequest)request, call);
-
-        public IMessage ResponseOf(Task completed) => (IMessage)((Task<TResponse>)completed).Result;
     }
 }

@@ -6,8 +6,6 @@ namespace Quorate.Server.Api.Calls;
 /// <summary>The handler of a unary method, without the types of its messages.</summary>
 internal interface IUnaryHandler
 {
-    IMessage Parse(DeserializationContext payload);
-
     Task Start(IMessage request, ServerCallContext call);
 
     /// <param name="completed">A task from <see cref="Start"/> that has succeeded.</param>
