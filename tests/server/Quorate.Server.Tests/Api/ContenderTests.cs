@@ -51,9 +51,12 @@ public sealed class ContenderTests : IDisposable
         await AssertFailsAsync(call, EtcdErrorKind.SessionExpired);
     }
 
-    [Fact]
-    public async Task Calls_for_different_locks_do_not_wait_for_each_other_at_a_lagging_member()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(12)]
+    public async Task Calls_for_different_locks_do_not_wait_for_each_other_at_a_lagging_member(int repeated)
     {
+        Enumerable.Range(0, repeated).ToList().ForEach(number => Put($"lock{number}/7", ""));
         _one.Machine.MayRun = loop => loop != "applier";
         long before = Revision;
         Task<LockResponse[]> calls = Task.WhenAll(Enumerable.Range(0, 12).Select(number =>
@@ -201,6 +204,26 @@ public sealed class ContenderTests : IDisposable
         await CancelAsync(retry);
 
         Assert.Equal((succeeds, succeeds), (earlier.IsCompletedSuccessfully, ReadKey() is not null));
+    }
+
+    [Fact]
+    public async Task Two_calls_that_are_cancelled_after_one_has_confirmed_its_turn_remove_the_key()
+    {
+        using var second = new CancellationTokenSource();
+        Task<long> earlier = await QueueAsync(_one, cancellation: _cancel.Token);
+        Task<long> later = await QueueAsync(_one, cancellation: second.Token);
+        await second.CancelAsync();
+        await SettleUntilAsync(() => later.IsCompleted);
+        long released = Revision + 1;
+        _one.Machine.MayRun = loop => loop != "applier" || _one.Machine.Running.Keyspace.Revision < released;
+        Delete("q/holder");
+        await SettleUntilAsync(() => Revision > released);
+
+        await _cancel.CancelAsync();
+        _one.Machine.MayRun = null;
+        await CancelAsync(earlier);
+
+        Assert.Null(ReadKey());
     }
 
     [Fact]

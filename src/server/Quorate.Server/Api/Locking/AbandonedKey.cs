@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Locking;
 
 /// <summary>What failed calls at this member have written to a key in a queue.</summary>
 /// <param name="Last">The latest of their entries.</param>
-/// <param name="Writes">The number of their entries since the key was created.</param>
+/// <param name="Writes">The number of their writes since the key was created.</param>
 internal sealed record AbandonedKey(QueueEntry Last, long Writes)
 {
     /// <summary>Adds the entry of another failed call. If the key was created anew, the older entries no longer count.</summary>
@@ -14,11 +14,11 @@ internal sealed record AbandonedKey(QueueEntry Last, long Writes)
     {
         if (known is null || known.Last.Created < entry.Created)
         {
-            return new AbandonedKey(entry, Writes: 1);
+            return new AbandonedKey(entry, entry.Writes);
         }
 
         QueueEntry last = entry.Revision > known.Last.Revision ? entry : known.Last;
-        return known.Last.Created == entry.Created ? new AbandonedKey(last, known.Writes + 1) : known;
+        return known.Last.Created == entry.Created ? new AbandonedKey(last, known.Writes + entry.Writes) : known;
     }
 
     /// <summary>Returns a transaction that deletes the key, but never takes the lock from a call that has succeeded.</summary>

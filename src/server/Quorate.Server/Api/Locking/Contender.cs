@@ -108,37 +108,39 @@ internal sealed class Contender
     /// that an earlier call may have under way.
     /// </summary>
     /// <remarks>
-    /// A put that keeps a value has an unknown cost, so only a few entries with one may be under way at once. A Lock therefore
-    /// includes it only if the key is known to exist. If this member learns that too late, the first entry changes nothing.
+    /// A put that keeps a value has an unknown cost, so only a few entries with one may be under way at once. The key of a lock
+    /// rarely has a value, so the first entry has no such put, and changes nothing if it finds one.
     /// </remarks>
     private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
     {
-        bool rewrites = Value is not null || (await _queue.ReadKeyAsync(Key).ConfigureAwait(false)).Pair is not null;
-        TxnResponse response = await WriteKeyAsync(caller, rewrites).ConfigureAwait(false);
-        if (!response.Succeeded && !rewrites)
-        {
-            response = await WriteKeyAsync(caller, rewrites: true).ConfigureAwait(false);
-        }
+        var put = new PutRequest { Key = Key, Value = Value ?? ByteString.Empty, Lease = Lease };
 
-        KeyValue own = response.Responses[1].ResponseRange.Kvs[0];
-        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
+        // A comparison of values is false for a missing key.
+        var hasValue = new Compare
+        {
+            Key = Key,
+            Target = Compare.Types.CompareTarget.Value,
+            Result = Compare.Types.CompareResult.Greater,
+            Value = ByteString.Empty,
+        };
+        TxnResponse response = await ProposeAsync(ifValue: Value is null ? [] : PutAndRead(put)).ConfigureAwait(false);
+        return EntryOf(response.Responses.Count > 0 ? response
+            : await ProposeAsync(ifValue: PutAndRead(new PutRequest(put) { IgnoreValue = true })).ConfigureAwait(false));
+
+        ValueTask<TxnResponse> ProposeAsync(RequestOp[] ifValue) => _services.ProposeAsync<TxnResponse>(new InternalRaftRequest
+        {
+            Txn = new TxnRequest { Compare = { hasValue }, Success = { ifValue }, Failure = { PutAndRead(put) } },
+        }, caller, _call);
     }
 
-    private ValueTask<TxnResponse> WriteKeyAsync(AuthInfo? caller, bool rewrites)
-    {
-        var put = new PutRequest { Key = Key, Value = Value ?? ByteString.Empty, Lease = Lease };
-        var read = new RequestOp { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } };
-        var txn = new TxnRequest
-        {
-            Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = 0 } },
-            Success = { new RequestOp { RequestPut = put }, read },
-        };
-        if (rewrites)
-        {
-            txn.Failure.Add([new RequestOp { RequestPut = new PutRequest(put) { IgnoreValue = Value is null } }, read]);
-        }
+    private RequestOp[] PutAndRead(PutRequest put) =>
+        [new() { RequestPut = put }, new() { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } }];
 
-        return _services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, _call);
+    /// <param name="written">The response to <see cref="PutAndRead"/>.</param>
+    private static QueueEntry EntryOf(TxnResponse written)
+    {
+        KeyValue own = written.Responses[1].ResponseRange.Kvs[0];
+        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
     }
 
     /// <summary>Returns a revision at which the entry held the lock.</summary>
@@ -187,9 +189,10 @@ internal sealed class Contender
         var txn = new TxnRequest
         {
             Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = entry.Created } },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = Key, IgnoreValue = true, IgnoreLease = true } } },
+            Success = { PutAndRead(new PutRequest { Key = Key, IgnoreValue = true, IgnoreLease = true }) },
         };
-        await ProposeAsRootAsync(new() { Txn = txn }, _call as ICall).ConfigureAwait(false);
+        var response = (TxnResponse)await ProposeAsRootAsync(new() { Txn = txn }, _call as ICall).ConfigureAwait(false);
+        _entry = response.Succeeded ? EntryOf(response) with { Writes = entry.Writes + 1 } : _entry;
     }
 
     /// <summary>Returns this member's revision if the key still has its place there; otherwise throws.</summary>
@@ -227,7 +230,7 @@ internal sealed class Contender
     }
 
     /// <summary>Proposes as root, because the caller's token may have expired while it waited.</summary>
-    private async ValueTask ProposeAsRootAsync(InternalRaftRequest request, ICall? call) =>
+    private async ValueTask<object> ProposeAsRootAsync(InternalRaftRequest request, ICall? call) =>
         await Member.ProposeAsync(new(request) { Header = Member.Auth.HeaderOfRoot() }, call, default).ConfigureAwait(false);
 
     private async Task CleanUpAsync(InternalRaftRequest request)
@@ -235,7 +238,7 @@ internal sealed class Contender
         try
         {
             var cleanUp = new CleanUp(_services, Member.Options.Time.GetTimestamp());
-            await RetryAsync(() => ProposeAsRootAsync(request, cleanUp)).ConfigureAwait(false);
+            await RetryAsync(async () => await ProposeAsRootAsync(request, cleanUp).ConfigureAwait(false)).ConfigureAwait(false);
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
