@@ -13,25 +13,23 @@ public sealed class BoundedMemoryTests : IDisposable
     public void Dispose() => _store.Dispose();
 
     [Fact]
-    public void A_hub_with_too_many_changes_lets_only_their_watchers_read_them_from_the_store()
+    public void A_hub_with_too_many_changes_lets_only_the_callers_of_a_busy_route_read_them_from_the_store()
     {
         var hub = new WatchHub(_store.Keyspace, memory: 400_000);
         var accounts = new Fairness.Accounts();
-        using WatchStream hot = hub.Open(accounts.Create()), quiet = hub.Open(accounts.Create());
-        hot.Create(new WatchCreateRequest { Key = TestStore.Bytes("hot") });
-        quiet.Create(new WatchCreateRequest { Key = TestStore.Bytes("quiet") });
-        long[] written = [.. Enumerable.Range(0, 20).Select(_ => _store.Put("hot", new string('v', 10_000)).Header.Revision)];
+        List<WatchStream> streams = [.. Enumerable.Range(0, 21).Select(_ => hub.Open(accounts.Create()))];
+        streams[1..].ForEach(stream => stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("busy") }));
+        streams[..2].ForEach(stream => stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("quiet") }));
+        long quiet = _store.Put("quiet", "v").Header.Revision;
+        long[] busy = [.. Enumerable.Range(0, 20).Select(_ => _store.Put("busy", new string('v', 10_000)).Header.Revision)];
 
         hub.Dispatch();
 
-        Assert.Equal((0, 1), (hub.PendingEventCount, hub.SlowWatcherCount));
-        List<long> received = [];
-        while (hot.TryRead() is { } output)
-        {
-            received.AddRange(output.Events.Select(each => each.Revision));
-        }
-
-        Assert.Equal(written, received);
+        Assert.Equal((1, 21), (hub.PendingEventCount, hub.SlowWatcherCount));
+        Assert.Equal([quiet], RevisionsIn(streams[0]));
+        Assert.Equal([quiet, .. busy], RevisionsIn(streams[1]).Order());
+        Assert.All(streams[2..], stream => Assert.Equal(busy, RevisionsIn(stream)));
+        streams.ForEach(stream => stream.Dispose());
     }
 
     [Theory]
@@ -58,6 +56,17 @@ public sealed class BoundedMemoryTests : IDisposable
         Assert.Equal((true, false), (_store.Keyspace.IsCompacting, first.IsAlive));
         _store.Keyspace.CompactStep(1000);
         Assert.Equal((false, 300), (_store.Keyspace.IsCompacting, _store.Keyspace.CompactedRows));
+    }
+
+    private static List<long> RevisionsIn(WatchStream stream)
+    {
+        List<long> received = [];
+        while (stream.TryRead() is { } output)
+        {
+            received.AddRange(output.Events.Select(each => each.Revision));
+        }
+
+        return received;
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]

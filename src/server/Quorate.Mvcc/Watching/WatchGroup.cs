@@ -16,6 +16,15 @@ internal sealed class WatchGroup(WatchFeed feed) : List<Watcher>(1)
 
     public WatchGroup? Preceding { get; set; }
 
+    /// <summary>Returns this group and the following ones.</summary>
+    public IEnumerable<WatchGroup> OfAllCallers()
+    {
+        for (WatchGroup? group = this; group is not null; group = group.Following)
+        {
+            yield return group;
+        }
+    }
+
     public void Join(Watcher watcher)
     {
         watcher.Place = Count;

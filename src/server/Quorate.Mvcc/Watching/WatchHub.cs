@@ -20,6 +20,9 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
+    /// <summary>A route with no more callers than this, or no more queued revisions, costs the hub little.</summary>
+    private const int Many = 16;
+
     /// <summary>Segments serve a wave of reconnecting clients. A longer wave pays one more scan for each period.</summary>
     private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
 
@@ -263,7 +266,7 @@ public sealed class WatchHub
 
         try
         {
-            if (_hasFailed || (_watchers > 0 && (changes is not [var only] || IsWatched(only.Key))))
+            if (_hasFailed || (_watchers > 0 && (changes is not [var only] || RoutesOf(only.Key).Count > 0)))
             {
                 return false;
             }
@@ -277,10 +280,11 @@ public sealed class WatchHub
         }
     }
 
-    private bool IsWatched(byte[] key)
+    /// <summary>Returns the first group of each route that has a key. The next call reuses the list.</summary>
+    private List<WatchGroup> RoutesOf(byte[] key)
     {
         _groups.Find(key, _found);
-        return _found.Count > 0;
+        return _found;
     }
 
     private void Dispatch(long through)
@@ -318,7 +322,7 @@ public sealed class WatchHub
             _hasFailed = true;
             if (_queue.Bytes > _ownAccount.Budget.Limit / 4 || (_isRunning && next.Age > s_maxDelay))
             {
-                LeaveOutQueued(next, idle);
+                DispatchAllQueued(next, idle);
             }
             else
             {
@@ -332,38 +336,33 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Empties the queue when the hub cannot keep up. The callers that watch one of its keys read these revisions from the store
-    /// instead. That takes the hub one step for each of them, not one for each revision, and all others stay up to date.
+    /// Empties the queue when the hub cannot keep up. That happens if a route has both many callers and many changes. Its callers
+    /// then read these revisions from the store, which takes the hub one step for each. All others get their events as usual.
     /// </summary>
-    private void LeaveOutQueued(ChangeQueue.Item next, List<WatchFeed> idle)
+    private void DispatchAllQueued(ChangeQueue.Item next, List<WatchFeed> idle)
     {
-        (long from, long last) = (next.Revision, _keyspace.Revision);
-        HashSet<WatchGroup> concerned = [];
-        do
+        List<ChangeQueue.Item> queued = [next];
+        for (long last = _keyspace.Revision; next.Revision < last && _queue.TryDequeue(out next);)
         {
-            Volatile.Write(ref _dispatched, next.Revision);
-            foreach (Change change in next.Changes)
-            {
-                _groups.Find(change.Key, _found);
-                concerned.UnionWith(_found);
-            }
+            queued.Add(next);
         }
-        while (_dispatched < last && _queue.TryDequeue(out next));
 
-        foreach (WatchGroup first in concerned)
-        {
-            for (WatchGroup? group = first; group is not null; group = group.Following)
-            {
-                if (group.Feed.Backlog.AddGap(from, _dispatched))
-                {
-                    idle.Add(group.Feed);
-                }
-            }
-        }
+        Volatile.Write(ref _dispatched, queued[^1].Revision);
+        HashSet<WatchGroup> busy =
+        [
+            .. queued.SelectMany(item => item.Changes.SelectMany(change => RoutesOf(change.Key)).Distinct())
+                .CountBy(route => route).Where(route => route.Value > Many && route.Key.OfAllCallers().Count() > Many)
+                .Select(route => route.Key),
+        ];
+
+        // A gap applies to all watchers of a feed, so the feed must not also get the events of its other routes.
+        HashSet<WatchFeed> behind = [.. busy.SelectMany(route => route.OfAllCallers()).Select(group => group.Feed)];
+        idle.AddRange(behind.Where(feed => feed.Backlog.AddGap(queued[0].Revision, _dispatched)));
+        queued.ForEach(item => Distribute(item.Revision, item.Changes, idle, new LeftOut(busy, behind)));
     }
 
     /// <summary>Passes the events of a revision to the feeds, and collects those that had no work before.</summary>
-    private void Distribute(long revision, IReadOnlyList<Change> changes, List<WatchFeed> idle)
+    private void Distribute(long revision, IReadOnlyList<Change> changes, List<WatchFeed> idle, LeftOut leftOut = default)
     {
         Dictionary<WatchGroup, EventList>? several = null;
         EventPages? pages = null;
@@ -371,8 +370,7 @@ public sealed class WatchHub
         {
             WatchEvent? made = null;
             Change change = changes[index];
-            _groups.Find(change.Key, _found);
-            foreach (WatchGroup first in _found)
+            foreach (WatchGroup first in RoutesOf(change.Key))
             {
                 EventList? events = null;
                 if (changes.Count == 1 || !(several ??= []).TryGetValue(first, out events))
@@ -384,7 +382,7 @@ public sealed class WatchHub
                 events.Append(made ??= new WatchEvent(change, revision), ref pages);
                 if (several is null)
                 {
-                    Post(first, events, idle);
+                    Post(first, events, idle, leftOut);
                 }
             }
         }
@@ -393,16 +391,21 @@ public sealed class WatchHub
         {
             foreach ((WatchGroup first, EventList events) in several)
             {
-                Post(first, events, idle);
+                Post(first, events, idle, leftOut);
             }
         }
     }
 
-    private static void Post(WatchGroup first, EventList events, List<WatchFeed> idle)
+    private static void Post(WatchGroup first, EventList events, List<WatchFeed> idle, LeftOut leftOut)
     {
+        if (leftOut.Routes?.Contains(first) == true)
+        {
+            return;
+        }
+
         for (WatchGroup? group = first; group is not null; group = group.Following)
         {
-            if (group.Feed.Backlog.AddEvents(group, events))
+            if (leftOut.Feeds?.Contains(group.Feed) != true && group.Feed.Backlog.AddEvents(group, events))
             {
                 idle.Add(group.Feed);
             }
@@ -427,4 +430,7 @@ public sealed class WatchHub
 
         idle.ForEach(feed => feed.Run());
     }
+
+    /// <summary>The routes and feeds that get no events.</summary>
+    private readonly record struct LeftOut(HashSet<WatchGroup>? Routes, HashSet<WatchFeed>? Feeds);
 }
