@@ -236,7 +236,7 @@ public sealed class ContenderTests : IDisposable
         _one.Services.NoteStopping();
         await _cancel.CancelAsync();
         await SettleUntilAsync(() => call.IsCompleted || _one.Machine.Running.PendingProposals > 0);
-        _cluster.RunFor(2 * _one.Machine.Running.Options.ElectionTimeout);
+        _cluster.RunFor(4 * _one.Machine.Running.Options.ElectionTimeout);
 
         await CancelAsync(call);
     }

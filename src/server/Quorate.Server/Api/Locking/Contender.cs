@@ -270,12 +270,12 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>A stopping member waits only briefly for a leader, because the whole cluster may be stopping.</summary>
+    /// <summary>A stopping member waits only for one election, because the whole cluster may be stopping.</summary>
     private sealed class CleanUp(ServiceContext services, long start) : ICall
     {
         public Account? Account => null;
 
         public bool IsCancelled => services.Stopping.IsCancellationRequested && services.Member.LeaderId == 0
-            && services.Member.Options.Time.GetElapsedTime(start) > services.Member.Options.ElectionTimeout;
+            && services.Member.Options.Time.GetElapsedTime(start) > 3 * services.Member.Options.ElectionTimeout;
     }
 }
