@@ -22,9 +22,10 @@ internal sealed class RightsSide : IDisposable
     private readonly Connection _calls;
     private readonly Dictionary<string, string> _tokens = [];
 
-    public RightsSide(ClusterMember member)
+    public RightsSide(ClusterMember member, HttpMessageHandler? grpcHandler = null)
     {
-        _channel = GrpcChannel.ForAddress(member.Host.ClientUrl, new GrpcChannelOptions { MaxReceiveMessageSize = null });
+        _channel = GrpcChannel.ForAddress(member.Host.ClientUrl,
+            new GrpcChannelOptions { MaxReceiveMessageSize = null, HttpHandler = grpcHandler });
         _http = new HttpClient { BaseAddress = new Uri(member.Host.ClientUrl) };
         _calls = new Connection(member);
     }

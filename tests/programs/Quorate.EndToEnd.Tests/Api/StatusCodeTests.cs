@@ -91,7 +91,9 @@ public sealed class StatusCodeTests
     /// <summary>A stopping member accepts no connection, so only calls that were open before can tell a difference.</summary>
     private static async Task<Answers> StopAsync(TestCluster cluster)
     {
-        using var side = new RightsSide(cluster.Members[0]);
+        // Quorate must send a status. The calls to Go etcd end only with their connection.
+        using var handler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = NeverEndingStream.ConnectAsync };
+        using var side = new RightsSide(cluster.Members[0], cluster.Members[0].Executable == Programs.Etcd ? handler : null);
         using var calls = new Connection(cluster.Members[0]);
         ByteString name = ByteString.CopyFromUtf8("kk");
         Answers open =
