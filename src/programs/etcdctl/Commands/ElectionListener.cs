@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
@@ -24,10 +25,7 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         {
             try
             {
-                for (long? revision = 0; revision is not null;)
-                {
-                    revision = await FollowLeaderAsync(revision.Value, cancellation).ConfigureAwait(false);
-                }
+                await FollowAsync(cancellation).ConfigureAwait(false);
             }
             catch (Exception error) when (cancellation.IsCancellationRequested
                 || error is EtcdException { IsTransient: true } or EtcdException { Kind: EtcdErrorKind.Compacted })
@@ -39,43 +37,43 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         }
     }
 
-    /// <summary>Returns the revision at which the leader's key is deleted; null if the watch ends before that.</summary>
-    /// <param name="revision">The revision of that leader, so that no short-lived one is skipped; 0 for the current one.</param>
-    private async Task<long?> FollowLeaderAsync(long revision, CancellationToken cancellation)
+    /// <summary>Reads the candidates, and follows them until the watch ends. A new leader therefore costs no call.</summary>
+    private async Task FollowAsync(CancellationToken cancellation)
     {
-        var oldest = new RangeRequest
+        var all = new RangeRequest
         {
             Key = _candidates.Key,
             RangeEnd = _candidates.End,
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = RangeRequest.Types.SortOrder.Ascend,
-            Limit = 1,
-            Revision = revision,
         };
-        RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(oldest, options),
+        RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(all, options),
             isRead: true, cancellation).ConfigureAwait(false);
-        KeyValue? leader = read.Kvs.FirstOrDefault();
-        read.Header.Revision = revision > 0 ? revision : read.Header.Revision;
-        Report(read.Header, leader);
+        OrderedDictionary<ByteString, KeyValue> oldestFirst = new(read.Kvs.Select(pair => KeyValuePair.Create(pair.Key, pair)));
+        Report(read.Header, oldestFirst.Values.FirstOrDefault());
 
         WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = read.Header.Revision + 1 });
         using var watch = new WatchReader(client, changes, cancellation) { EndsAfterInterruption = true };
         while (await watch.ReadAsync().ConfigureAwait(false) is { Canceled: false } response)
         {
-            // Without a leader, the first candidate wins.
-            foreach (Event change in response.Events.Where(change => leader is null || change.Kv.Key == leader.Key))
+            // A candidate that is deleted together with its predecessor has never led.
+            foreach (IGrouping<long, Event> revision in response.Events.GroupBy(change => change.Kv.ModRevision))
             {
-                if (change.Type == Event.Types.EventType.Delete)
+                foreach (Event change in revision)
                 {
-                    return change.Kv.ModRevision;
+                    if (change.Type == Event.Types.EventType.Delete)
+                    {
+                        oldestFirst.Remove(change.Kv.Key);
+                    }
+                    else
+                    {
+                        oldestFirst[change.Kv.Key] = change.Kv;
+                    }
                 }
 
-                leader = change.Kv;
-                Report(new ResponseHeader(response.Header) { Revision = leader.ModRevision }, leader);
+                Report(new ResponseHeader(response.Header) { Revision = revision.Key }, oldestFirst.Values.FirstOrDefault());
             }
         }
-
-        return null;
     }
 
     private void Report(ResponseHeader header, KeyValue? leader)
