@@ -143,7 +143,8 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
         var removed = new List<Revision>();
         _nextKey = null;
 
-        // Newer keys have nothing to remove. If they counted, a client that keeps adding some could hold up the end for ever.
+        // Keys that were created after the revision have nothing to compact, and do not count toward the size of the step.
+        // Otherwise the compaction would never finish while a client creates keys faster than the steps visit them.
         foreach ((KeyHistory history, bool inRun) in state.Index.Published.Histories(from, isInRun)
             .Where(each => each.History.Oldest.Main <= revision))
         {

@@ -86,7 +86,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
     public void ForgetAll() => RemoveWhere(_ => true);
 
-    /// <summary>Removes the oldest token, but gives a second chance to those that were reused since their last one.</summary>
+    /// <summary>Evicts by the second-chance rule: a token that is still in use moves to the end of the queue.</summary>
     private void Evict(Queue<Entry> queue)
     {
         for (int chances = queue.Count; queue.TryDequeue(out Entry? oldest); chances--)

@@ -108,13 +108,13 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
     }
 
     /// <summary>
-    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="RowSet.TakeFirst"/> does. Only the
+    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="RowSet.SplitOff"/> does. Only the
     /// last message has the other fields (spec 02 §3). The result shares this response's read, and must not be disposed.
     /// </summary>
-    public LazyResponse TakeStreamMessage(long maxCount, long maxSize)
+    public LazyResponse NextStreamMessage(long maxCount, long maxSize)
     {
         using Lock.Scope step = read.Enter();
-        RowSet rows = _ownRows!.TakeFirst(maxCount, maxSize);
+        RowSet rows = _ownRows!.SplitOff(maxCount, maxSize);
         RangeResponse range = _ownRows.Count == 0 ? (RangeResponse)message : new RangeResponse();
         return new LazyResponse(new RangeStreamResponse { RangeResponse = range }, read, pages)
         {

@@ -118,7 +118,7 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
     {
         _loaded?.Rows = null;
         _loaded = chunk;
-        KeyEntry[]? keys = CanBuildAgain(chunk) ? new KeyEntry[chunk.Count] : null;
+        KeyEntry[]? keys = TryReserveRebuild(chunk) ? new KeyEntry[chunk.Count] : null;
         Revision[] revisions = chunk.RevisionsIn(Index, keys);
         Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, chunk.Position, keys, revisions, out _);
 
@@ -172,8 +172,11 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
         _memory?.Dispose();
     }
 
-    /// <summary>Without spare memory, the read goes on with the stored rows, which take none.</summary>
-    private bool CanBuildAgain(RowChunk chunk)
+    /// <summary>
+    /// Reserves memory to rebuild a keys-only chunk from the index. Returns false if the chunk cannot be rebuilt or memory is
+    /// short. The caller then reads the stored rows, which need no buffer.
+    /// </summary>
+    private bool TryReserveRebuild(RowChunk chunk)
     {
         if (chunk is { BuiltBytes: 0 } or { FirstKey: null }
             || (chunk.BuiltBytes > _buildingRoom && _memory?.TryAddSpare(chunk.BuiltBytes - _buildingRoom) == false))

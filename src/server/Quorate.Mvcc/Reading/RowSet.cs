@@ -79,7 +79,7 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
 
     /// <summary>Moves the first pairs into a set of their own. The caller must be inside <see cref="StateHold.Enter"/>.</summary>
     /// <param name="maxSize">In bytes. The pair that exceeds it is the last one.</param>
-    public RowSet TakeFirst(long maxCount, long maxSize)
+    public RowSet SplitOff(long maxCount, long maxSize)
     {
         var taken = new RowSet(read, keysOnly) { _first = _first, _skipped = _skipped };
         while (_first is { } chunk && taken.Count < maxCount && taken.Size <= maxSize)

@@ -20,8 +20,8 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
-    /// <summary>A route with no more callers than this, or no more queued revisions, costs the hub little.</summary>
-    private const int Many = 16;
+    /// <summary>A route is busy if both its callers and its queued revisions exceed this number.</summary>
+    private const int BusyThreshold = 16;
 
     /// <summary>Segments serve a wave of reconnecting clients. A longer wave pays one more scan for each period.</summary>
     private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
@@ -351,13 +351,21 @@ public sealed class WatchHub
         HashSet<WatchGroup> busy =
         [
             .. queued.SelectMany(item => item.Changes.SelectMany(change => RoutesOf(change.Key)).Distinct())
-                .CountBy(route => route).Where(route => route.Value > Many && route.Key.OfAllCallers().Count() > Many)
+                .CountBy(route => route)
+                .Where(route => route.Value > BusyThreshold && route.Key.OfAllCallers().Count() > BusyThreshold)
                 .Select(route => route.Key),
         ];
 
         // A gap applies to all watchers of a feed, so the feed must not also get the events of its other routes.
         HashSet<WatchFeed> behind = [.. busy.SelectMany(route => route.OfAllCallers()).Select(group => group.Feed)];
-        idle.AddRange(behind.Where(feed => feed.Backlog.AddGap(queued[0].Revision, _dispatched)));
+        foreach (WatchFeed feed in behind)
+        {
+            if (feed.Backlog.AddGap(queued[0].Revision, _dispatched))
+            {
+                idle.Add(feed);
+            }
+        }
+
         queued.ForEach(item => Distribute(item.Revision, item.Changes, idle, new LeftOut(busy, behind)));
     }
 

@@ -25,7 +25,7 @@ internal static class RangeStreamSender
             {
                 await response.Job.TurnAsync();
                 call.ThrowIfCancelled();
-                var body = new LazyBody(response.TakeStreamMessage(count, 2 * targetSize));
+                var body = new LazyBody(response.NextStreamMessage(count, 2 * targetSize));
                 await call.RecordAndSendAsync(body).ConfigureAwait(false);
                 count = NextCount(count, body.MessageSize, targetSize);
             }
