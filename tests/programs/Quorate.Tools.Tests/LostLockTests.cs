@@ -47,6 +47,22 @@ public sealed class LostLockTests : IDisposable
         await Eventually.HoldsAsync(() => !Directory.Exists($"/proc/{step}/cwd"));
     }
 
+    [Fact]
+    public async Task A_command_stops_waiting_for_its_lock_when_no_member_renews_its_lease()
+    {
+        await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
+        await cluster.Client.PutAsync("door/holder", "");
+        Task<(int, string, string)> waiting =
+            InProcessEtcdctl.RunAsync([$"--endpoints={cluster.Endpoints[0]}", "lock", "--ttl=3", "door", "touch", Marker]);
+        await Eventually.HoldsAsync(async () => waiting.IsCompleted || (await cluster.Client.GetPrefixAsync("door/")).Count == 2);
+
+        await cluster.StopAsync(0);
+
+        (int code, _, string error) = await waiting.WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Equal((1, false), (code, File.Exists(Marker)));
+        Assert.Contains("session is expired", error);
+    }
+
     private async Task<(int, string, string)> LoseAsync(bool revokes, string[] words, Action? afterwards = null)
     {
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();

@@ -37,8 +37,9 @@ internal sealed class CommandLock : IAsyncDisposable
     public TimeSpan Ttl => _session.Lease.Ttl;
 
     /// <summary>The time until the lease may expire, counted from its last confirmed renewal.</summary>
-    public TimeSpan TimeLeft => Ttl - _client.Options.TimeProvider.GetElapsedTime(_session.Lease.RenewedAt);
+    private TimeSpan TimeLeft => Ttl - _client.Options.TimeProvider.GetElapsedTime(_session.Lease.RenewedAt);
 
+    /// <summary>Waits for the lock. It gives up once no member has renewed the lease for its whole time to live.</summary>
     /// <param name="ttl">The time to live of the lease in seconds; 0 or less for the default.</param>
     /// <param name="renewal">Decides when <see cref="Lost"/> gives up on a lease that cannot be renewed.</param>
     public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
@@ -62,9 +63,12 @@ internal sealed class CommandLock : IAsyncDisposable
         try
         {
             // A signal does not wait for the entry to leave the queue. The end of the lease removes its key.
-            LockQueueEntry entry = (await LockQueueEntry.AcquireAsync(session, ownsSession: true,
+            Task<LockQueueEntry?> acquiring = LockQueueEntry.AcquireAsync(session, ownsSession: true,
                 new LockQueue("") { CountsAllKeys = true }, value, CancellationToken.None, CancellationToken.None)
-                .WaitAsync(cancellation).ConfigureAwait(false))!;
+                .WaitAsync(cancellation);
+            await held.WaitWhileRenewedAsync(acquiring).ConfigureAwait(false);
+            LockQueueEntry entry = acquiring.IsCompleted ? (await acquiring.ConfigureAwait(false))!
+                : throw EtcdErrors.SessionExpired;
             (held.Key, held.Revision, held.Lost) = (session.Client.FullKey(entry.Key).Wire, entry.AcquiredAt, entry.Ended);
             return held;
         }
@@ -72,6 +76,15 @@ internal sealed class CommandLock : IAsyncDisposable
         {
             await held.DisposeAsync().ConfigureAwait(false);
             throw;
+        }
+    }
+
+    /// <summary>Waits until a task has ended in any way, or until the lease may have expired.</summary>
+    public async Task WaitWhileRenewedAsync(Task task)
+    {
+        while (!task.IsCompleted && TimeLeft is { Ticks: > 0 } left)
+        {
+            await task.WaitAsync(left).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 

@@ -177,11 +177,7 @@ internal static class LockCommands
     private static async Task WatchLeaseAsync(Task command, CommandLock held)
     {
         Task ended = command.WaitAsync(held.Lost);
-        while (!ended.IsCompleted && held.TimeLeft is { Ticks: > 0 } left)
-        {
-            await ended.WaitAsync(left).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
+        await held.WaitWhileRenewedAsync(ended).ConfigureAwait(false);
         if (!ended.IsCompleted)
         {
             await Console.Error.WriteLineAsync("Warning: the lock may be lost, because no member has renewed its lease in time")
