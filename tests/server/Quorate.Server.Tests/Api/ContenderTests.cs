@@ -144,6 +144,29 @@ public sealed class ContenderTests : IDisposable
         Assert.Equal(place, ReadKey()!.CreateRevision);
     }
 
+    [Theory]
+    [MemberData(nameof(BothServices))]
+    public async Task A_late_proposal_of_a_cancelled_call_changes_nothing_for_its_retry(bool isCampaign)
+    {
+        _cluster.Loses = message => message.Type == MessageType.Prop;
+        _one.Machine.Sent.Clear();
+        Task abandoned = isCampaign
+            ? _one.Elections.Campaign(new() { Name = Bytes("q"), Lease = Lease, Value = Bytes("old") }, Context(_cancel.Token))
+            : _one.Locks.Lock(new() { Name = Bytes("q"), Lease = Lease }, Context(_cancel.Token));
+        await SettleUntilAsync(() => _one.Machine.Sent.Exists(sent => sent.Type == MessageType.Prop));
+        await _cancel.CancelAsync();
+        _cluster.Loses = null;
+        Task<long> retry = await QueueAsync(_other, isCampaign);
+        KeyValue? before = ReadKey();
+
+        _cluster.Carry(_one.Machine, _one.Machine.Sent.First(sent => sent.Type == MessageType.Prop));
+        await CancelAsync(abandoned);
+
+        Assert.Equal(before, ReadKey());
+        Delete("q/holder");
+        await FinishAsync(retry);
+    }
+
     [Fact]
     public async Task A_candidate_whose_key_another_member_has_removed_is_not_elected()
     {

@@ -7,6 +7,7 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Server.Replication;
+using static Quorate.Protocol.Compare.Types;
 
 namespace Quorate.Server.Api.Locking;
 
@@ -18,6 +19,8 @@ internal sealed class Contender
 {
     /// <summary>The TTL in seconds of the lease that a call without one gets.</summary>
     private const long SessionTtl = 60;
+
+    private const int MaxAttempts = 3;
 
     private readonly ServiceContext _services;
     private readonly ContenderTable _table;
@@ -108,30 +111,37 @@ internal sealed class Contender
     /// that an earlier call may have under way.
     /// </summary>
     /// <remarks>
-    /// A put that keeps a value has an unknown cost, so only a few entries with one may be under way at once. The key of a lock
-    /// rarely has a value, so the first entry has no such put, and changes nothing if it finds one.
+    /// A proposal can arrive long after its call has timed out. It must then neither overwrite a proclaimed value nor make the
+    /// retry's key its own, so it applies only if nobody has written the key since this member read it. Only a live call tries
+    /// again. Its last attempt has no condition, or many calls with one lease would each need a round for every other.
     /// </remarks>
     private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
     {
-        var put = new PutRequest { Key = Key, Value = Value ?? ByteString.Empty, Lease = Lease };
+        for (int attempt = 1; ; attempt++)
+        {
+            (KeyValue? known, _) = await _queue.ReadKeyAsync(Key, withValue: Value is null).ConfigureAwait(false);
+            var put = new PutRequest { Key = Key, Value = Value ?? known?.Value ?? ByteString.Empty, Lease = Lease };
+            var txn = new TxnRequest { Success = { PutAndRead(put) } };
+            txn.Compare.Add(attempt < MaxAttempts ? [UnwrittenSince(known)] : []);
+            _call.CancellationToken.ThrowIfCancellationRequested();
+            if (await _services.ProposeAsync<TxnResponse>(new() { Txn = txn }, caller, _call).ConfigureAwait(false)
+                is { Succeeded: true } written)
+            {
+                return EntryOf(written);
+            }
+        }
+    }
 
-        // A comparison of values is false for a missing key.
-        var hasValue = new Compare
+    /// <summary>A deletion in between costs no further round, unless it has removed a value that the call would keep.</summary>
+    private Compare UnwrittenSince(KeyValue? known) => known is { Value.IsEmpty: false }
+        ? new() { Key = Key, Target = CompareTarget.Mod, ModRevision = known.ModRevision }
+        : new()
         {
             Key = Key,
-            Target = Compare.Types.CompareTarget.Value,
-            Result = Compare.Types.CompareResult.Greater,
-            Value = ByteString.Empty,
+            Target = CompareTarget.Mod,
+            Result = CompareResult.Less,
+            ModRevision = (known?.ModRevision ?? 0) + 1,
         };
-        TxnResponse response = await ProposeAsync(ifValue: Value is null ? [] : PutAndRead(put)).ConfigureAwait(false);
-        return EntryOf(response.Responses.Count > 0 ? response
-            : await ProposeAsync(ifValue: PutAndRead(new PutRequest(put) { IgnoreValue = true })).ConfigureAwait(false));
-
-        ValueTask<TxnResponse> ProposeAsync(RequestOp[] ifValue) => _services.ProposeAsync<TxnResponse>(new InternalRaftRequest
-        {
-            Txn = new TxnRequest { Compare = { hasValue }, Success = { ifValue }, Failure = { PutAndRead(put) } },
-        }, caller, _call);
-    }
 
     private RequestOp[] PutAndRead(PutRequest put) =>
         [new() { RequestPut = put }, new() { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } }];
@@ -188,7 +198,7 @@ internal sealed class Contender
 
         var txn = new TxnRequest
         {
-            Compare = { new Compare { Key = Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = entry.Created } },
+            Compare = { new Compare { Key = Key, Target = CompareTarget.Create, CreateRevision = entry.Created } },
             Success = { PutAndRead(new PutRequest { Key = Key, IgnoreValue = true, IgnoreLease = true }) },
         };
         var response = (TxnResponse)await ProposeAsRootAsync(new() { Txn = txn }, _call as ICall).ConfigureAwait(false);

@@ -30,8 +30,8 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
         [.. Prefix.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{(ulong)-lease:x}" : lease.ToString("x"))]);
 
     /// <summary>Reads the revisions of one key.</summary>
-    public Task<(KeyValue? Pair, long Revision)> ReadKeyAsync(ByteString key) =>
-        ReadAsync(new RangeRequest { Key = key, KeysOnly = true });
+    public Task<(KeyValue? Pair, long Revision)> ReadKeyAsync(ByteString key, bool withValue = false) =>
+        ReadAsync(new RangeRequest { Key = key, KeysOnly = !withValue });
 
     /// <summary>Reads the oldest key at a revision, or at the current one if that is compacted.</summary>
     public Task<(KeyValue? Pair, long Revision)> ReadHolderAsync(long revision) => ReadAsync(Sorted(SortOrder.Ascend, revision));
