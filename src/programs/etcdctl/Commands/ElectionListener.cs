@@ -9,13 +9,16 @@ namespace Quorate.Etcdctl.Commands;
 /// Follows the leader of an election with reads and watches, which leave a member that is cut off. The election service would
 /// not do: at Quorate 0.5 and earlier, its stream stays open there and shows the old leader.
 /// </summary>
-/// <param name="report">Called once for each leader and each proclamation.</param>
+/// <param name="report">Called once for each leader and each proclamation that is not compacted before it is seen.</param>
 internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<RangeResponse> report)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
     private readonly KeyRange _candidates = KeyRange.Prefix((byte[])[.. name, (byte)'/']);
     private KeyValue? _reported;
+
+    /// <summary>The revision at which to read the candidates again after an interruption; 0 for the newest.</summary>
+    private long _seen;
 
     /// <summary>Listens until it is cancelled, through any outage.</summary>
     /// <exception cref="EtcdException">The cluster refuses the user.</exception>
@@ -27,10 +30,13 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             {
                 await FollowAsync(cancellation).ConfigureAwait(false);
             }
-            catch (Exception error) when (cancellation.IsCancellationRequested
-                || error is EtcdException { IsTransient: true } or EtcdException { Kind: EtcdErrorKind.Compacted })
+            catch (EtcdException error) when (error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
             {
-                // The loop ends, or reads the current leader.
+                _seen = 0;
+            }
+            catch (Exception error) when (cancellation.IsCancellationRequested || error is EtcdException { IsTransient: true })
+            {
+                // The loop ends, or continues where it was interrupted.
             }
 
             await Task.Delay(s_pause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -44,15 +50,17 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         {
             Key = _candidates.Key,
             RangeEnd = _candidates.End,
+            Revision = _seen,
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = RangeRequest.Types.SortOrder.Ascend,
         };
         RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(all, options),
             isRead: true, cancellation).ConfigureAwait(false);
         OrderedDictionary<ByteString, KeyValue> oldestFirst = new(read.Kvs.Select(pair => KeyValuePair.Create(pair.Key, pair)));
+        _seen = _seen > 0 ? _seen : read.Header.Revision;
         Report(read.Header, oldestFirst.Values.FirstOrDefault());
 
-        WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = read.Header.Revision + 1 });
+        WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = _seen + 1 });
         using var watch = new WatchReader(client, changes, cancellation) { EndsAfterInterruption = true };
         while (await watch.ReadAsync().ConfigureAwait(false) is { Canceled: false } response)
         {
@@ -71,6 +79,7 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
                     }
                 }
 
+                _seen = revision.Key;
                 Report(new ResponseHeader(response.Header) { Revision = revision.Key }, oldestFirst.Values.FirstOrDefault());
             }
         }
