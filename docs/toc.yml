@@ -40,6 +40,7 @@
         - href: operations/runbooks/lost-quorum.md
         - href: operations/runbooks/full-database.md
         - href: operations/runbooks/full-disk.md
+        - href: operations/runbooks/full-memory.md
         - href: operations/runbooks/slow-writes.md
         - href: operations/runbooks/overload.md
         - href: operations/runbooks/failing-backup.md

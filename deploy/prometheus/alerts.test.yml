@@ -160,6 +160,18 @@ tests:
       - {expr: *firing, eval_time: 55m, exp_samples: []}
       - {expr: *firing, eval_time: 75m, exp_samples: [{labels: '{alertname="EtcdMemoryShort", severity="warning"}', value: 1}]}
 
+  - name: keys fill the memory, and are compacted
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", instance="m1"}', values: 1x30}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x30}
+      - {series: 'quorate_memory_data_limit_bytes{job="etcd", instance="m1"}', values: 100x30}
+      - {series: 'quorate_memory_headroom_bytes{job="etcd", instance="m1"}', values: 25x9 15x9 60x10}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 8m, exp_samples: []}
+      - {expr: *firing, eval_time: 15m, exp_samples: [{labels: '{alertname="EtcdMemoryFilling", severity="warning"}', value: 1}]}
+      - {expr: *firing, eval_time: 25m, exp_samples: []}
+
   - name: the backup returns after a long outage, and cannot continue
     interval: 1m
     input_series:

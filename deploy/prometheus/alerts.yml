@@ -32,7 +32,7 @@ groups:
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|replacement_pending|zone_critical|other"}) > 0
+        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|replacement_pending|zone_critical|log_stalled|other"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -244,6 +244,15 @@ groups:
           runbook: docs/operations/runbooks/overload.md
           summary: 'etcd member {{ $labels.instance }} is short of memory for its clients'
           description: 'Calls wait, and new streams may soon be refused. Give the member more memory, or raise --memory-bytes.'
+
+      - alert: EtcdMemoryFilling
+        expr: min by (job) (quorate_memory_headroom_bytes{job="etcd"} / quorate_memory_data_limit_bytes{job="etcd"}) < 0.2
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/operations/runbooks/full-memory.md
+          summary: 'etcd cluster {{ $labels.job }} has little memory left for keys and leases'
+          description: 'Writes are refused when none is left. Compact, delete keys, or give the members more memory.'
 
       - alert: EtcdDiskLow
         expr: quorate_disk_free_bytes{job="etcd"} < 256 * 1024 * 1024

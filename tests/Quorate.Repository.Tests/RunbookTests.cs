@@ -19,8 +19,8 @@ public sealed partial class RunbookTests
     [Fact]
     public void Every_concern_raises_an_alert_and_has_a_remedy()
     {
-        // The first four have alerts on metrics of their own. A learner may be meant to stay one. Only clients see the last.
-        string[] exempt = ["no_quorum", "no_leader", "diverged", "disk_low", "learner_waits", "silent_endpoint"];
+        // The first five have alerts on metrics of their own. A learner may be meant to stay one. Only clients see the last.
+        string[] exempt = ["no_quorum", "no_leader", "diverged", "disk_low", "memory_low", "learner_waits", "silent_endpoint"];
         string[] kinds = [.. EnumMember().Matches(Read("src/common/Quorate.Protocol/Verdicts/ConcernKind.cs"))
             .Select(match => JsonNamingPolicy.SnakeCaseLower.ConvertName(match.Groups[1].Value))];
         Assert.Equal(kinds.Order(), AlertedKinds().Matches(Read("deploy/prometheus/alerts.yml"))

@@ -16,6 +16,7 @@ storage:
 # The folder for the data on each volume. Change it only to restore the cluster.
 dataFolder: data
 
+# 1Gi holds about three million keys of 100 bytes; see docs/operations/sizing.md. Beyond its memory, a cluster refuses writes.
 resources:
   requests:
     cpu: 250m

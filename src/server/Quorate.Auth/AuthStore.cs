@@ -37,6 +37,7 @@ public sealed partial class AuthStore
             _ => throw new AuthException("auth: invalid auth options"),
         };
         _view = Load();
+        Bytes = AuthSize.Of(_view);
     }
 
     public AuthView View => Volatile.Read(ref _view);
@@ -49,6 +50,11 @@ public sealed partial class AuthStore
     /// <summary>Whether the cluster has version 3.7 or later, which judges empty ranges differently (spec 03 §6.6).</summary>
     internal Func<bool> OrdersByEnd { get; init; } = () => true;
 
+    /// <summary>The memory that users and roles need.</summary>
+    internal long Bytes { get; private set; }
+
+    internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
+
     public bool IsEnabled => View.IsEnabled;
 
     public ulong Revision => View.Revision;
@@ -59,6 +65,7 @@ public sealed partial class AuthStore
         _backend = backend;
         _tokens.ForgetAll();
         Set(Load());
+        Bytes = AuthSize.Of(_view);
     }
 
     public AuthEnableResponse Enable()
@@ -151,6 +158,7 @@ public sealed partial class AuthStore
         _backend.Delete(Buckets.AuthUsers, user.Name.ToByteArray());
         _tokens.Forget(request.Name);
         Change(view with { Users = view.Users.Where(pair => pair.Key != request.Name).ToDictionary() });
+        Bytes -= AuthSize.Of(user);
         return new AuthUserDeleteResponse();
     }
 
@@ -270,11 +278,13 @@ public sealed partial class AuthStore
                 User user = old.Clone();
                 user.Roles.Remove(request.Role);
                 users[name] = user;
+                Bytes += AuthSize.Of(user) - AuthSize.Of(old);
                 _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
             }
         }
 
         Change(view with { Users = users, Roles = view.Roles.Where(pair => pair.Key != request.Role).ToDictionary() });
+        Bytes -= AuthSize.Of(role);
         return new AuthRoleDeleteResponse();
     }
 
@@ -357,13 +367,17 @@ public sealed partial class AuthStore
     private void PutUser(AuthView view, User user)
     {
         _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
-        Change(view with { Users = new Dictionary<string, User>(view.Users) { [ForeignText.Decode(user.Name.Span)] = user } });
+        string name = ForeignText.Decode(user.Name.Span);
+        Bytes += AuthSize.Of(user) - AuthSize.Of(view.Users.GetValueOrDefault(name));
+        Change(view with { Users = new Dictionary<string, User>(view.Users) { [name] = user } });
     }
 
     private void PutRole(AuthView view, Role role)
     {
         _backend.Put(Buckets.AuthRoles, role.Name.ToByteArray(), role.ToByteArray());
-        Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [ForeignText.Decode(role.Name.Span)] = role } });
+        string name = ForeignText.Decode(role.Name.Span);
+        Bytes += AuthSize.Of(role) - AuthSize.Of(view.Roles.GetValueOrDefault(name));
+        Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [name] = role } });
     }
 
     /// <summary>Increases the revision, which invalidates tokens that contain an older one.</summary>

@@ -76,6 +76,18 @@ internal sealed class MemoryBudget
     /// <summary>A third of a heap of this size in bytes, at least 32 MiB. The rest is for keys, the log and garbage.</summary>
     public static long LimitFor(long heap) => Math.Max(32L << 20, heap / 3);
 
+    /// <summary>Creates the budget of a member, which reports to its plan.</summary>
+    /// <param name="maxRequest">
+    /// In bytes. Such a request always fits. As JSON it may take eight times its size, which fits while the plan has room.
+    /// </param>
+    public static MemoryBudget Within(HeapPlan heap, long maxRequest)
+    {
+        var budget = new MemoryBudget(() => Math.Clamp(heap.LimitOf(HeapPart.Calls), 4 * maxRequest,
+            Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System);
+        heap.Register(HeapPart.Calls, () => budget.Used);
+        return budget;
+    }
+
     /// <summary>Pauses before a retry. Meanwhile others free memory, or stall and can be evicted.</summary>
     public Task WaitAsync(CancellationToken cancellation) => Task.Delay(s_retryPause, cancellation);
 }

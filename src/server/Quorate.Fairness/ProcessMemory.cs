@@ -4,14 +4,20 @@ namespace Quorate.Fairness;
 internal static class ProcessMemory
 {
     private const int CacheMilliseconds = 1000;
-    private const long LeastMemory = 128 << 20;
     private const long AmpleRoom = 128 << 20;
+
+    /// <summary>
+    /// The collector reserves its address space at the start, in a container five times the heap, and cannot fill all of it. If
+    /// the container grows beyond that, the rest is of no use until a restart.
+    /// </summary>
+    private static readonly long s_addressable =
+        GC.GetConfigurationVariables().GetValueOrDefault("GCRegionRange") is long range and > 0 ? range / 5 * 4 : long.MaxValue;
 
     private static GCMemoryInfo s_info = GC.GetGCMemoryInfo();
     private static long s_readAt = Environment.TickCount64;
 
     /// <summary>The limit of the managed heap in bytes: three quarters of a container's memory, or all of the host's.</summary>
-    public static long Heap => Info.TotalAvailableMemoryBytes;
+    public static long Heap => Math.Min(Info.TotalAvailableMemoryBytes, s_addressable);
 
     /// <summary>About the memory of the container or the host, in bytes. The runtime calls 90 % of it a high load.</summary>
     public static long Total => Info.HighMemoryLoadThresholdBytes / 9 * 10;
@@ -31,8 +37,4 @@ internal static class ProcessMemory
             return s_info;
         }
     }
-
-    /// <summary>The heap that a member may plan with, in bytes.</summary>
-    /// <param name="memory">The size of the container that it should behave as if it were in; 0 for the actual one.</param>
-    public static long HeapWithin(long memory) => memory > 0 ? Math.Min(Heap, Math.Max(memory, LeastMemory) / 4 * 3) : Heap;
 }

@@ -1,22 +1,35 @@
 using System.Collections;
+using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc;
 
 /// <summary>The changes of one revision. A request can delete any number of keys, so deletions take no object each.</summary>
-/// <param name="items">For a put its <see cref="Change"/>, for a deletion its key.</param>
-internal sealed class ChangeList(object[] items) : IReadOnlyList<Change>
+/// <param name="items">Each is a <see cref="Change"/> or a list of <see cref="Tombstones"/>.</param>
+/// <param name="count">The number of changes in them.</param>
+internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Change>
 {
-    public int Count => items.Length;
+    /// <summary>The index of each item's first change; null if each has one change.</summary>
+    private readonly int[]? _starts = count == items.Length ? null : StartsOf(items);
 
-    public Change this[int index] => items[index] as Change ?? new Change((byte[])items[index], null, 0);
+    public int Count => count;
 
-    /// <summary>Returns the bytes of all rows, plus an overhead for each.</summary>
-    public long SizeOfPuts(int overhead)
+    public Change this[int index]
+    {
+        get
+        {
+            int item = _starts is null ? index : Array.BinarySearch(_starts, index);
+            (item, int within) = item >= 0 ? (item, 0) : (~item - 1, index - _starts![~item - 1]);
+            return items[item] as Change ?? new Change(((Tombstones)items[item])[within], null, 0);
+        }
+    }
+
+    /// <summary>Returns the bytes of all rows, plus an overhead for each item.</summary>
+    public long SizeWith(int overhead)
     {
         long size = 0;
         foreach (object item in items)
         {
-            size += item is Change put ? overhead + put.Row!.Length : 0;
+            size += overhead + (item is Change change ? change.Key.Length + (change.Row?.Length ?? 0) : 0);
         }
 
         return size;
@@ -31,4 +44,15 @@ internal sealed class ChangeList(object[] items) : IReadOnlyList<Change>
     }
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
+
+    private static int[] StartsOf(object[] items)
+    {
+        int[] starts = new int[items.Length];
+        for (int index = 1; index < starts.Length; index++)
+        {
+            starts[index] = starts[index - 1] + ((items[index - 1] as Tombstones)?.Count ?? 1);
+        }
+
+        return starts;
+    }
 }

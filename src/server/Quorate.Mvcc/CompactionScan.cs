@@ -16,10 +16,14 @@ namespace Quorate.Mvcc;
 /// <param name="previous">The revision of the compaction before; null after a restart, when rows of the hash may be gone.</param>
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
-    private KeyIndexView? _index = state.Index.Published;
-    private KeptRevisions? _kept = new(state.Index.Published, revision);
+    /// <summary>A step continues to the end of its last revision, unless that makes it this many times as long.</summary>
+    private const long MaxOverrun = 8;
+
+    /// <summary>Null if memory is too short for it. Each row's key is then looked up.</summary>
+    private KeptRevisions? _kept = state.Packer.IsTight ? null : new(state.Index, revision);
+
     private HistoryHash? _hash;
-    private long? _next;
+    private Revision _next;
     private volatile bool _isComplete;
 
     public StoreState State => state;
@@ -28,57 +32,73 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
     public bool IsComplete => _isComplete;
 
-    /// <summary>The rows that each step has found to delete.</summary>
-    public ConcurrentQueue<List<Revision>> Obsolete { get; } = new();
+    /// <summary>The rows that each step has found to delete, and the number of rows among which it found them.</summary>
+    public ConcurrentQueue<(List<Revision> Rows, int Seen)> Obsolete { get; } = new();
 
     public KeyHash? Hash { get; private set; }
 
     /// <summary>
-    /// Reads whole revisions until it has seen this many rows or a MiB. Returns the number of rows. With many keys, the first
-    /// steps only visit the index.
+    /// Reads about this many rows or a MiB. Returns the number of rows. With many keys, the first steps only visit the index.
     /// </summary>
     public int Step(BackendView view, int rows)
     {
-        if (!_kept!.Collect())
+        _kept = state.Packer.IsTight ? null : _kept;
+        if (_kept?.Collect() == false)
         {
             return 0;
         }
 
-        _hash ??= previous is null ? null : new HistoryHash(_index!, revision, previous.Value, isOfCompaction: true);
+        _hash ??= previous is null ? null : new HistoryHash(() => state.Index.Published, revision, previous.Value, true);
         List<Revision> obsolete = [];
-        int seen = 0;
-        _next = view.VisitSome(_next ?? 0, rows, BackgroundPace.BytesPerStep, (main, sub, isTombstone, value) =>
+        (int seen, long bytes, bool hasMore) = (0, 0, false);
+        view.VisitRows(_next.Main, (main, sub, isTombstone, value) =>
         {
-            if (main > revision)
+            long overrun = main == _next.Main ? MaxOverrun : 1;
+            _next = new Revision(main, (int)sub, isTombstone);
+            hasMore = main <= revision && seen > 0 && (seen >= overrun * rows || bytes >= overrun * BackgroundPace.BytesPerStep);
+            if (hasMore || main > revision)
             {
                 return false;
             }
 
-            seen++;
-            var row = new Revision(main, (int)sub, isTombstone);
-            bool isKept = _kept.Contains(row);
+            (seen, bytes) = (seen + 1, bytes + value.Length);
+            bool isKept = IsKept(_next, value);
             _hash?.Add(main, sub, isTombstone, value, isKept);
             if (!isKept)
             {
-                obsolete.Add(row);
+                obsolete.Add(_next);
             }
 
             return true;
-        });
+        }, _next.Sub);
         if (obsolete.Count > 0)
         {
-            Obsolete.Enqueue(obsolete);
+            Obsolete.Enqueue((obsolete, seen));
         }
 
-        if (_next is null || _next > revision)
+        if (!hasMore)
         {
             Hash = _hash is null ? null : new KeyHash(_hash.Value, revision, previous!.Value, 0);
-
-            // The old view would keep each history that the compaction now replaces, and so double the index.
-            (_index, _kept, _hash) = (null, null, null);
+            _kept = null;
             _isComplete = true;
         }
 
         return seen;
+    }
+
+    /// <summary>
+    /// A row is kept if it is its key's last one up to the revision, and no earlier tombstone (spec 02 §1). After a restart the
+    /// index is compacted already, and lacks even the tombstones that are kept. So those are kept unless it has a later row.
+    /// </summary>
+    private bool IsKept(Revision row, ReadOnlySpan<byte> value) => row.IsTombstone
+        ? row.Main == revision && LastOf(value).CompareTo(row) <= 0
+        : _kept?.Contains(row) ?? LastOf(value) == row;
+
+    /// <summary>Returns the last revision of a row's key up to that of the compaction; the default if there is none.</summary>
+    private Revision LastOf(ReadOnlySpan<byte> row)
+    {
+        Revision last = default;
+        state.Index.Published.Find(RowCodec.Decode(row).Key)?.TryGet(revision, out last);
+        return last;
     }
 }

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
@@ -12,7 +13,7 @@ namespace Quorate.Mvcc;
 /// removes them from the key index. Only the applier calls the methods.
 /// </summary>
 /// <param name="hashed">Called when the hash for a compaction is complete.</param>
-internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
+internal sealed class Compactions(Backend backend, HeapPlan heap, Action<KeyHash> hashed)
 {
     private const int MaxHashes = 10;
 
@@ -23,8 +24,8 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
     private volatile CompactionScan? _scan;
 
-    /// <summary>Where the next step continues in the index; null before the first.</summary>
-    private (byte[] Key, bool IsInRun)? _nextKey;
+    /// <summary>Null until the scan is complete.</summary>
+    private IndexCompaction? _ofIndex;
     private long _compactedRows;
 
     /// <summary>The number of rows that compactions have removed since the start.</summary>
@@ -90,9 +91,15 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
 
         // Read this before the queue, which is final only once the scan is complete.
         bool isScanned = scan.IsComplete;
-        while (scan.Obsolete.TryDequeue(out List<Revision>? rows))
+        while (scan.Obsolete.TryDequeue(out (List<Revision> Rows, int Seen) step))
         {
-            rows.ForEach(row => backend.Delete(Buckets.Key, RevisionKey.Encode(row.Main, row.Sub, row.IsTombstone)));
+            step.Rows.ForEach(row => backend.Delete(Buckets.Key, RevisionKey.Encode(row.Main, row.Sub, row.IsTombstone)));
+            backend.Pending.NoteDecoded(Math.Min(step.Seen, (long)step.Rows.Count * Batch.ItemsPerPage));
+            Volatile.Write(ref _compactedRows, _compactedRows + step.Rows.Count);
+            if (backend.Pending.CommitSize > heap.LimitOf(HeapPart.Batches) / 4)
+            {
+                return null;
+            }
         }
 
         if (!isScanned || CompactIndex(state, scan.Revision, keys))
@@ -106,7 +113,7 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
             hashed(hash);
         }
 
-        state.Index.ExpectPacking();
+        _ofIndex = null;
         backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(scan.Revision, 0, false));
         _scan = NextScan(state);
         EndPhysicalWaits(scan.Revision);
@@ -118,7 +125,7 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     {
         _waitingCompactions.Clear();
         _scan = null;
-        _nextKey = null;
+        _ofIndex = null;
     }
 
     /// <summary>Continues a compaction that the database records as unfinished.</summary>
@@ -137,30 +144,11 @@ internal sealed class Compactions(Backend backend, Action<KeyHash> hashed)
     /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
     private bool CompactIndex(StoreState state, long revision, int keys)
     {
-        // Each step begins in the newest view. One view for all steps would keep every replaced history until the end.
-        (byte[] from, bool isInRun) = _nextKey ?? ([], false);
         long start = Stopwatch.GetTimestamp();
-        var removed = new List<Revision>();
-        _nextKey = null;
-
-        // Keys that were created after the revision have nothing to compact, and do not count toward the size of the step.
-        // Otherwise the compaction would never finish while a client creates keys faster than the steps visit them.
-        foreach ((KeyHistory history, bool inRun) in state.Index.Published.Histories(from, isInRun)
-            .Where(each => each.History.Oldest.Main <= revision))
-        {
-            if (keys-- == 0)
-            {
-                _nextKey = (history.Key, inRun);
-                break;
-            }
-
-            state.Index.Compact(history.Key, revision, removed);
-        }
-
+        bool hasMore = (_ofIndex ??= new IndexCompaction(state.Index, state.Packer, revision)).Step(keys);
         state.Index.Publish(state.Revision);
         LastIndexStep = Stopwatch.GetElapsedTime(start);
-        Volatile.Write(ref _compactedRows, _compactedRows + removed.Count);
-        return _nextKey is not null;
+        return hasMore;
     }
 
     private CompactionScan? NextScan(StoreState state) =>

@@ -11,7 +11,7 @@ namespace Quorate.Mvcc;
 /// </summary>
 internal sealed class HistoryHash
 {
-    private readonly KeyIndexView _root;
+    private readonly Func<KeyIndexView> _root;
     private readonly long _at;
     private readonly long _compacted;
     private readonly bool _keepsAll;
@@ -22,7 +22,7 @@ internal sealed class HistoryHash
     /// True if the hash is computed for a compaction at the revision. Keys that were deleted in exactly that revision then count
     /// as kept.
     /// </param>
-    public HistoryHash(KeyIndexView root, long at, long compacted, bool isOfCompaction = false)
+    public HistoryHash(Func<KeyIndexView> root, long at, long compacted, bool isOfCompaction = false)
     {
         _root = root;
         _at = at;
@@ -31,7 +31,7 @@ internal sealed class HistoryHash
         // If nothing is kept at the revision, etcd hashes everything instead: it uses an empty set of kept revisions, and treats
         // an empty set as "no filter". A key that was deleted in the revision is not in that set, even if it was put again.
         _keepsAll = compacted > 0
-            && !root.Range([], null).Any(history => history.IsDeletedIn(at) ? isOfCompaction : history.TryGet(at, out _));
+            && !root().Range([], null).Any(history => history.IsDeletedIn(at) ? isOfCompaction : history.TryGet(at, out _));
         _key[RevisionKey.Length] = (byte)'t';
     }
 
@@ -64,6 +64,6 @@ internal sealed class HistoryHash
 
     /// <summary>Whether a row has the value that its key had at a revision.</summary>
     private bool IsCurrent(ReadOnlySpan<byte> row, long main, int sub, long at) =>
-        _root.Find(RowCodec.Decode(row).Key) is { } history && history.TryGet(at, out Revision newest)
+        _root().Find(RowCodec.Decode(row).Key) is { } history && history.TryGet(at, out Revision newest)
         && newest.Main == main && newest.Sub == sub;
 }

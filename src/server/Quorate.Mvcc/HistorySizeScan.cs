@@ -29,10 +29,9 @@ internal sealed class HistorySizeScan
     {
         StoreReading reading = keyspace.BeginRead();
         reading.Rows.Release();
-        KeyIndexView index = reading.Root;
         _keyspace = keyspace;
         _state = reading.State;
-        _keys = ranges.SelectMany(range => index.Range(range.Start, range.Below)).GetEnumerator();
+        _keys = ranges.SelectMany(range => _state.Index.Walk(range.Start, range.Below)).GetEnumerator();
         Revision = reading.Revision;
         Compacted = reading.Compacted;
     }
@@ -82,6 +81,11 @@ internal sealed class HistorySizeScan
                 {
                     return false;
                 }
+                else if (_key?.RevisionAt(0)?.Main > Revision)
+                {
+                    // Later keys do not count, or the scan could never end while a client creates keys quickly.
+                    (items, _key) = (items + 1, null);
+                }
             }
 
             return !SawReplacement;
@@ -89,6 +93,7 @@ internal sealed class HistorySizeScan
         finally
         {
             SawCompaction = _state.Compacted != Compacted;
+            SawReplacement |= _state.IsEnding;
             reading.Rows.Release();
         }
     }
@@ -109,7 +114,7 @@ internal sealed class HistorySizeScan
         KeyEntry key = _keys.Current;
         _key = key;
         _live = key.TryGet(Revision, out Revision live) ? live : null;
-        _keptByCompaction = key.KeptByCompaction(Compacted);
+        _keptByCompaction = key.TryGet(Compacted, out Revision kept) ? kept : null;
         _keyLength = key.KeyLength;
         _next = 0;
         return true;

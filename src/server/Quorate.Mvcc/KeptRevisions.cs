@@ -4,31 +4,37 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// The revisions that a compaction keeps, in the order of the rows. Looking up each row's key instead would miss the processor's
+/// The puts that a compaction keeps, in the order of the rows. Looking up each row's key instead would miss the processor's
 /// cache at every level of a large index. It takes 12 bytes per key, in sorted runs that are merged as the rows pass.
 /// </summary>
 /// <param name="at">The revision of the compaction.</param>
-internal sealed class KeptRevisions(KeyIndexView index, long at)
+internal sealed class KeptRevisions(KeyIndex index, long at)
 {
     /// <summary>Collecting and sorting this many takes a few milliseconds.</summary>
     public const int KeysPerRun = 32 * 1024;
 
     private readonly PriorityQueue<ArraySegment<Place>, Place> _runs = new();
     private readonly List<Place> _run = [];
-    private IEnumerator<KeyEntry>? _keys = index.Range([], null).GetEnumerator();
+    private IEnumerator<KeyEntry>? _keys = index.Walk([], null).GetEnumerator();
 
     /// <summary>Visits some more keys. Returns true once it has seen all.</summary>
     public bool Collect()
     {
-        for (int count = 0; _keys is not null && count < KeysPerRun; count++)
+        for (int count = 0; _keys is not null && count < KeysPerRun;)
         {
             if (!_keys.MoveNext())
             {
                 _keys = null;
             }
-            else if (_keys.Current.KeptByCompaction(at) is { } kept)
+            else
             {
-                _run.Add(new Place(kept.Main, kept.Sub));
+                if (_keys.Current.TryGet(at, out Revision kept))
+                {
+                    _run.Add(new Place(kept.Main, kept.Sub));
+                }
+
+                // Later keys do not count, or the walk could never end while a client creates keys quickly.
+                count += kept.Main > 0 ? 1 : 0;
             }
         }
 

@@ -1,4 +1,3 @@
-using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
 
@@ -7,6 +6,8 @@ namespace Quorate.Mvcc;
 /// <summary>Deletions: of a range, alone and inside transactions, and of the keys of a lease.</summary>
 public sealed partial class Keyspace
 {
+    private const int DeletedAtOnce = 1024;
+
     public DeleteRangeResponse DeleteRange(DeleteRangeRequest request) =>
         (DeleteRangeResponse)Complete(Write(request, hasCaller: true));
 
@@ -15,9 +16,9 @@ public sealed partial class Keyspace
     {
         foreach (byte[] key in keys)
         {
-            if (Index.Find(key) is { IsLive: true })
+            if (Index.Find(key) is { IsLive: true } entry)
             {
-                Delete(key);
+                Delete(entry);
             }
         }
 
@@ -36,44 +37,41 @@ public sealed partial class Keyspace
     {
         var response = new DeleteRangeResponse();
         var range = new KeyRange(request.Key.ToByteArray(), request.RangeEnd.ToByteArray());
-        List<KeyEntry> keys = LiveKeys(range);
-        if (request.PrevKv && keys.Count > 0)
+        for (byte[]? from = range.Start; from is not null;)
         {
-            NoteRead(response, new RangeRequest { Key = request.Key, RangeEnd = request.RangeEnd });
-        }
+            List<KeyEntry> keys = SomeLiveKeys(range, from);
+            if (request.PrevKv && keys.Count > 0 && response.Deleted == 0)
+            {
+                NoteRead(response, new RangeRequest { Key = request.Key, RangeEnd = request.RangeEnd });
+            }
 
-        foreach (KeyEntry entry in keys)
-        {
-            Delete(entry.Key);
-            response.Deleted++;
+            keys.ForEach(Delete);
+            response.Deleted += keys.Count;
+            from = keys.Count == DeletedAtOnce ? keys[^1].Key : null;
         }
 
         return response;
     }
 
-    private List<KeyEntry> LiveKeys(KeyRange range)
+    /// <summary>The tree cannot be walked while it changes, and a list of all keys might not fit into memory.</summary>
+    private List<KeyEntry> SomeLiveKeys(KeyRange range, byte[] from)
     {
         if (range.IsSingleKey)
         {
-            return Index.Find(range.Start) is { IsLive: true } entry ? [entry] : [];
+            return Index.Find(from) is { IsLive: true } entry ? [entry] : [];
         }
 
-        return [.. Index.Working.Range(range.Start, range.Below).Where(entry => entry.IsLive)];
+        return [.. Index.Working.Range(from, range.Below).Where(entry => entry.IsLive).Take(DeletedAtOnce)];
     }
 
-    private void Delete(byte[] key)
+    private void Delete(KeyEntry entry)
     {
-        KeyHistory history = Index.GetOrAdd(key);
-        long main = NextRevision;
-        _backend.PutRow(main, _sub, isTombstone: true, RowCodec.Encode(history.Key, 0, 0, 0, default, 0));
-        history.Add(new Revision(main, _sub, true), 0, 0);
-        Index.CountLive(history, -1);
-        _sub++;
-        _changes.Add(history.Key);
-        if (_leases.LeaseOf(history.Key) != 0)
+        byte[] key = entry.Key;
+        Index.Delete(entry, new Revision(NextRevision, _changes.Count, true));
+        _changes.AddDeletion(NextRevision, entry, key);
+        if (_leases.LeaseOf(key) != 0)
         {
-            _state.Leases?.NoteChange(main);
-            _leases.Attach(history.Key, 0);
+            _leases.Attach(key, 0);
         }
     }
 }

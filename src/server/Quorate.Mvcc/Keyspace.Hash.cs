@@ -72,7 +72,7 @@ public sealed partial class Keyspace
         }
 
         long at = revision == 0 ? current : revision;
-        var hash = new HistoryHash(reading.Root, at, compacted);
+        var hash = new HistoryHash(() => read.Index, at, compacted);
         read.Require(new ReadPosition(compacted));
         for (long? next = HashFrom(0); next is not null; next = HashFrom(next.Value))
         {

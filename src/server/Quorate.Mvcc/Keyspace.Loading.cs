@@ -1,6 +1,5 @@
 using System.ComponentModel;
 using Quorate.Mvcc.Backing;
-using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc;
 
@@ -14,7 +13,8 @@ public sealed partial class Keyspace
     public void Reload() => Replace(() => { });
 
     /// <summary>
-    /// Replaces the whole store. Readers see the old one until the new one is complete; then all of them switch at once.
+    /// Replaces the whole store. Readers see the old one until the new one is complete; then all of them switch at once. If the
+    /// two indexes may not fit into memory together, the old one is dropped first, and readers wait.
     /// </summary>
     /// <param name="exchange">Replaces the backend's database file.</param>
     /// <param name="exchangeOthers">
@@ -27,78 +27,42 @@ public sealed partial class Keyspace
         old.Kept = kept;
         _compactions.Drop();
         exchange();
-        var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
-        StoreState state = Load(leaseByKey);
-        old.IsEnding = true;
-        exchangeOthers?.Invoke();
-        old.Leases?.End();
-        _leases.Reload(leaseByKey);
-        state.Leases = LeaseLookupOf(state, leaseByKey);
-        Volatile.Write(ref _state, state);
-        kept.Release();
-        _compactions.Resume(state);
-        Replaced?.Invoke();
-    }
-
-    /// <summary>Returns null if a row names a lease that does not exist, because the lessor ignores such a key.</summary>
-    private Reading.LeaseLookup? LeaseLookupOf(StoreState state, Dictionary<byte[], long> leaseByKey) =>
-        leaseByKey.Values.All(lease => lease == 0 || _leases.Exists(lease)) ? new(state.Index, _leases.LeaseOf) : null;
-
-    /// <param name="leaseByKey">Receives the lease id of each key that has a lease.</param>
-    private StoreState Load(Dictionary<byte[], long> leaseByKey)
-    {
-        using var loader = new IndexLoader();
-        using StoredIndex? stored = _backend.DetachStoredIndex();
-        Dictionary<byte[], long>.AlternateLookup<ReadOnlySpan<byte>> leases = leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>();
-        long last = stored?.Revision ?? 1;
-        BackendView view = _backend.AcquireView();
         try
         {
-            view.VisitRows(stored is null ? 0 : last + 1, (main, sub, isTombstone, value) =>
-            {
-                last = Math.Max(last, main);
-                RowParts row = RowCodec.Decode(value);
-
-                // "etcdutl snapshot restore --bump-revision" writes a row with an empty key (spec 05 §13.3). Compactions and
-                // hashes treat it like any other row. Clients cannot read it, because every range begins after the empty key.
-                var revision = new Revision(main, (int)sub, isTombstone);
-                loader.Add(row.Key, revision, isTombstone ? 0 : row.Created, isTombstone ? 0 : row.Version);
-                if (stored is not null)
-                {
-                    // Add 0 as well, because it replaces the lease in the stored index.
-                    leases[row.Key] = isTombstone ? 0 : row.Lease;
-                    _backend.CountReadRow(value.Length);
-                }
-                else if (!isTombstone && row.Lease != 0)
-                {
-                    leases[row.Key] = row.Lease;
-                }
-                else if (leaseByKey.Count > 0)
-                {
-                    leases.Remove(row.Key);
-                }
-
-                return true;
-            });
+            var replacement = new StoreReplacement(old, _leases, OldStates, exchangeOthers);
+            StoreState state = Load(replacement.SetLease, replacement.MakeRoom);
+            replacement.EndOld();
+            state.Leases = LeaseLookupOf(state);
+            Volatile.Write(ref _state, state);
         }
         finally
         {
-            view.Release();
+            old.End(hasSuccessor: _state != old);
         }
 
-        long finished = _compactions.FinishedInDatabase, scheduled = _compactions.ScheduledInDatabase;
-        return new StoreState(loader.Build(stored: stored, compacted: finished, leaseByKey: leaseByKey))
-        {
-            Revision = Math.Max(last, Math.Max(finished, scheduled)),
-            Compacted = Math.Max(finished, scheduled),
-        };
+        kept.Release();
+        _compactions.Resume(_state);
+        Replaced?.Invoke();
+    }
+
+    /// <summary>Returns null if a row may name a lease that does not exist, because the lessor ignores such a key.</summary>
+    private Reading.LeaseLookup? LeaseLookupOf(StoreState state) =>
+        _leases is Leasing.Lessor { HasIgnoredKey: false } ? new(state.Index, _leases.LeaseOf) : null;
+
+    private StoreState Load(Action<ReadOnlySpan<byte>, long> setLease, Action? makeRoom)
+    {
+        long compacted = Math.Max(_compactions.FinishedInDatabase, _compactions.ScheduledInDatabase);
+        StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
+        state.Packer.Fullness = () => Heap.Fullness;
+        state.Packer.AreRunsHeld = () => _backend.Frozen is { HasLargeDeletion: true } || OldStates.KeepTooMuchOf(Keys);
+        return state;
     }
 
     /// <summary>
     /// Begins to store the key index for the next start; <see cref="Backend.ContinueStoringIndex"/> continues it. The applier
     /// calls this between two log entries.
     /// </summary>
-    public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index.Published, _leases.LeaseOf);
+    public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index, _leases.LeaseOf);
 
     /// <summary>The former name of <see cref="BeginStoringIndex"/>.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]

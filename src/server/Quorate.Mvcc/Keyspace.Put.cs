@@ -63,18 +63,10 @@ public sealed partial class Keyspace
         long created = isLive ? history.Created : main;
         long version = isLive ? history.Version + 1 : 1;
         byte[] row = RowCodec.Encode(history.Key, created, main, version, value, lease);
-        _backend.PutRow(main, _sub, isTombstone: false, row);
-        history.Add(new Revision(main, _sub, false), created, version);
-        if (!isLive)
-        {
-            Index.CountLive(history, 1);
-        }
-
-        _sub++;
-        _changes.Add(new Change(history.Key, row, created));
+        Index.Add(history, new Revision(main, _changes.Count, false), created, version);
+        _changes.Add(main, new Change(history.Key, row, created));
         if (lease != oldLease)
         {
-            _state.Leases?.NoteChange(main);
             _leases.Attach(history.Key, lease);
         }
 

@@ -12,9 +12,7 @@ public sealed partial class Keyspace
     /// <param name="assumed">Distinct keys in the range that count even if they do not exist.</param>
     internal long CountKeys(KeyRange range, IEnumerable<ByteString>? assumed = null)
     {
-        StoreState state = State;
-        long revision = state.Revision;
-        KeyIndexView root = state.Index.Published;
+        (KeyIndexView root, long revision) = Current();
         revision = Math.Max(revision, root.Since);
         long count = root.CountLive(range.Start, range.Below, revision);
         foreach (ByteString key in assumed ?? [])
@@ -26,7 +24,7 @@ public sealed partial class Keyspace
     }
 
     /// <inheritdoc cref="KeyIndexView.CountEntries"/>
-    internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => State.Index.Published.CountEntries(from, below);
+    internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => Current().Keys.CountEntries(from, below);
 
     /// <summary>An upper bound of the bytes that a deletion adds to the database.</summary>
     internal long TombstoneSize(DeleteRangeRequest? deletion)
@@ -37,7 +35,7 @@ public sealed partial class Keyspace
         }
 
         byte[]? below = deletion.RangeEnd.Span is [0] ? null : deletion.RangeEnd.ToByteArray();
-        return State.Index.Published.Range(deletion.Key.ToByteArray(), below).Where(entry => entry.IsLive)
+        return Current().Keys.Range(deletion.Key.ToByteArray(), below).Where(entry => entry.IsLive)
             .Sum(entry => TombstoneSize(entry.KeyLength));
     }
 
@@ -45,7 +43,7 @@ public sealed partial class Keyspace
     internal static long TombstoneSize(int keyLength) => 48 + (2L * keyLength);
 
     internal bool HasKey(ReadOnlySpan<byte> key) =>
-        State.Index.Published.Find(key) is { } entry && entry.TryGet(long.MaxValue, out _);
+        Current().Keys.Find(key) is { } entry && entry.TryGet(long.MaxValue, out _);
 
     /// <summary>Returns the length of a key's value; 0 if the key does not exist.</summary>
     internal int ValueLengthOf(ReadOnlySpan<byte> key)
@@ -60,5 +58,20 @@ public sealed partial class Keyspace
         {
             reading.Rows.Release();
         }
+    }
+
+    /// <summary>Like <see cref="BeginRead"/>, for a reader that needs no rows.</summary>
+    private (KeyIndexView Keys, long Revision) Current()
+    {
+        StoreState state = State;
+        long revision = state.Revision;
+        KeyIndexView keys = state.Index.Published;
+        if (!state.IsEnding)
+        {
+            return (keys, revision);
+        }
+
+        state.WaitIfEnding();
+        return Current();
     }
 }

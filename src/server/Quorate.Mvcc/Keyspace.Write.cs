@@ -15,16 +15,8 @@ namespace Quorate.Mvcc;
 /// </remarks>
 public sealed partial class Keyspace
 {
-    /// <summary>The room for changes that stays allocated after a large revision.</summary>
-    private const int KeptChanges = 4096;
-
     private readonly List<NotedRead> _reads = [];
-
-    /// <summary>The items of the next <see cref="ChangeList"/>.</summary>
-    private readonly List<object> _changes = [];
-
-    /// <summary>The number of changes so far in the revision that is being written.</summary>
-    private int _sub;
+    private readonly RevisionWriter _changes;
 
     /// <summary>The number of changes in the newest revision.</summary>
     private int _lastChanges;
@@ -34,7 +26,7 @@ public sealed partial class Keyspace
     /// <summary>
     /// The revision at which operations of the current request read. After the first change of the request, they see that change.
     /// </summary>
-    private long ReadRevision => _sub > 0 ? NextRevision : _state.Revision;
+    private long ReadRevision => _changes.Count > 0 ? NextRevision : _state.Revision;
 
     /// <summary>Applies a put, a deletion or a transaction. If it throws, nothing has changed.</summary>
     /// <returns>
@@ -70,19 +62,17 @@ public sealed partial class Keyspace
     /// <summary>Completes a revision: makes it visible to readers and notifies watchers.</summary>
     private void CompleteRevision()
     {
-        if (_sub == 0)
+        if (_changes.Count == 0)
         {
             return;
         }
 
-        Index.Pack(_sub);
-        (_lastChanges, _sub) = (_sub, 0);
+        ChangeList changes = _changes.Complete();
         long revision = NextRevision;
+        _lastChanges = changes.Count;
+        _state.Packer.Pack(changes.Count, revision);
         Index.Publish(revision);
         _state.Revision = revision;
-        var changes = new ChangeList([.. _changes]);
-        _changes.Clear();
-        _changes.Capacity = Math.Min(_changes.Capacity, KeptChanges);
         Changed?.Invoke(revision, changes);
     }
 
@@ -102,7 +92,8 @@ public sealed partial class Keyspace
 
     /// <summary>Notes that a part of the response has the pairs of a range, as they are after the changes so far.</summary>
     private void NoteRead(IMessage part, RangeRequest request) => _reads.Add(new NotedRead(part, request,
-        request.Revision > 0 || _sub == 0 ? PositionOf(request, _state.Revision) : new ReadPosition(NextRevision, _sub)));
+        request.Revision > 0 || _changes.Count == 0 ? PositionOf(request, _state.Revision)
+            : new ReadPosition(NextRevision, _changes.Count)));
 
     private sealed record NotedRead(IMessage Part, RangeRequest Request, ReadPosition Position);
 }

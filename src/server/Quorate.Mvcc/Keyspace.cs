@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 using Quorate.Mvcc.Reading;
@@ -19,19 +20,21 @@ public sealed partial class Keyspace
 
     /// <param name="leases">The leases, already loaded from the database. The constructor attaches the keys to them.</param>
     public Keyspace(Backend backend, IKeyLeases leases)
+        : this(backend, leases, new HeapPlan())
     {
+    }
+
+    internal Keyspace(Backend backend, IKeyLeases leases, HeapPlan heap)
+    {
+        Heap = heap;
+        _changes = new RevisionWriter(backend);
         _backend = backend;
         _leases = leases;
-        _compactions = new Compactions(backend, hash => CompactionHashed?.Invoke(hash));
+        _compactions = new Compactions(backend, heap, hash => CompactionHashed?.Invoke(hash));
         OldStates = new OldStates(() => BeginRead().View);
-        var leaseByKey = new Dictionary<byte[], long>(ByteOrder.Instance);
-        _state = Load(leaseByKey);
-        foreach ((byte[] key, long lease) in leaseByKey)
-        {
-            _leases.Attach(key, lease);
-        }
-
-        _state.Leases = LeaseLookupOf(_state, leaseByKey);
+        _state = Load((key, lease) => leases.Attach(key.ToArray(), lease), makeRoom: null);
+        _state.Leases = LeaseLookupOf(_state);
+        heap.Register(HeapPart.Keys, () => State.Index.Bytes);
         _compactions.Resume(_state);
     }
 
@@ -46,6 +49,11 @@ public sealed partial class Keyspace
 
     /// <summary>For callers of <see cref="RangeResult.SendSlowly"/>.</summary>
     public SlowReads SlowReads { get; } = new(TimeProvider.System);
+
+    internal HeapPlan Heap { get; }
+
+    /// <summary>The newest view of the index. It may be empty while a snapshot is installed.</summary>
+    internal KeyIndexView Keys => State.Index.Published;
 
     /// <summary>Limits what long reads of the store may cost.</summary>
     internal OldStates OldStates { get; }
@@ -69,7 +77,6 @@ public sealed partial class Keyspace
     /// </summary>
     internal StoreReading BeginRead()
     {
-        var spinner = new SpinWait();
         while (true)
         {
             // The order of these reads matters. Each value can only be newer than the one before it, and readers ignore
@@ -85,7 +92,7 @@ public sealed partial class Keyspace
                     return new StoreReading(state, revision, compacted, root, kept);
                 }
 
-                spinner.SpinOnce();
+                state.WaitIfEnding();
                 continue;
             }
 

@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Protocol;
 
 namespace Quorate.Mvcc;
 
@@ -17,11 +18,13 @@ internal sealed class StoreState(KeyIndex index)
     private long _compacted = -1;
     private KeyHash[] _compactionHashes = [];
     private BackendView? _kept;
-    private bool _isEnding;
+    private volatile TaskCompletionSource<bool>? _successor;
 
     public Reading.PageCounts PageCounts { get; } = new();
 
     public KeyIndex Index => index;
+
+    public IndexPacker Packer { get; } = new(index);
 
     /// <summary>Null if the lessor does not know the lease of every key. It is set before the state is published.</summary>
     public Reading.LeaseLookup? Leases { get; set; }
@@ -56,10 +59,19 @@ internal sealed class StoreState(KeyIndex index)
         set => Volatile.Write(ref _kept, value);
     }
 
-    /// <summary>True while the keyspace switches to the next state. New readers wait for that; it takes only a moment.</summary>
-    public bool IsEnding
+    /// <summary>True once the keyspace has begun to switch to the next state. New readers wait for that.</summary>
+    public bool IsEnding => _successor is not null;
+
+    public void BeginEnding() => _successor ??= new TaskCompletionSource<bool>();
+
+    /// <summary>Releases the readers that wait. Without a next state, they fail.</summary>
+    public void End(bool hasSuccessor) => _successor?.SetResult(hasSuccessor);
+
+    public void WaitIfEnding()
     {
-        get => Volatile.Read(ref _isEnding);
-        set => Volatile.Write(ref _isEnding, value);
+        if (_successor?.Task.Result == false)
+        {
+            throw EtcdErrors.ServerStopped;
+        }
     }
 }

@@ -67,6 +67,7 @@ public sealed partial class MemberMetrics
         _registry.Gauge("etcd_server_quota_backend_bytes", "The database quota in bytes.",
             () => member.Options.QuotaBackendBytes < 0 ? member.Options.QuotaBackendBytes : member.Quota);
         _registry.Gauge("quorate_quota_used_bytes", "Bytes that count towards the quota.", () => member.Backend.QuotaSize);
+        HeapMetrics.Register(_registry, member.Options.Heap);
         _registry.Gauge("quorate_disk_free_bytes", "Free bytes on the fuller one of the disks of the database and the log.",
             () => member.Options.Disk?.Free ?? double.NaN);
         _registry.Gauge("etcd_server_id", "The id of this member, as label, with the value 1.", "server_id", $"{member.Id:x}");

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Fairness;
 using Quorate.Replication;
 using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
@@ -13,6 +14,8 @@ namespace Quorate.Server.Replication;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record MemberOptions
 {
+    private static readonly HeapPlan s_noPlan = new();
+
     public required string Name { get; init; }
 
     public required string DataDirectory { get; init; }
@@ -94,11 +97,12 @@ public sealed record MemberOptions
 
     /// <summary>
     /// Bytes of applied entries after which a snapshot is taken, however few they are. A restart loads them all, so the default
-    /// is an eighth of the available memory, and at most two files of the log.
+    /// is an eighth of the heap, and at most a quarter of what the data leaves free, or two files of the log.
     /// </summary>
     public long SnapshotBytes
     {
-        get => field >= 0 ? field : Math.Min(HeapBytes / 8, 2 * Storage.Wal.WriteAheadLog.SegmentSize);
+        get => field >= 0 ? field : Math.Min(Math.Max(Heap.RoomFor(HeapPart.Tokens) / 4, 1 << 20),
+            Math.Min(Heap.BufferHeap / 8, 2 * Storage.Wal.WriteAheadLog.SegmentSize));
         init;
     } = -1;
 
@@ -110,25 +114,30 @@ public sealed record MemberOptions
 
     /// <summary>
     /// Limit on log entries in memory, in bytes. It includes applied entries that slow followers may still need. Up to half of it
-    /// may be uncommitted entries. The default is an eighth of the available memory, at least 64 and at most 512 MiB.
+    /// may be uncommitted entries. The default is an eighth of the heap, between 64 and 512 MiB, as far as there is room.
     /// </summary>
-    public long MaxEntryBytes { get => field > 0 ? field : Math.Clamp(HeapBytes / 8, 64L << 20, 512L << 20); init; }
+    public long MaxEntryBytes
+    {
+        get => field > 0 ? field
+            : Math.Min(Math.Clamp(Heap.BufferHeap / 8, 64L << 20, 512L << 20), Heap.LimitOf(HeapPart.Log));
+        init;
+    }
 
     /// <summary>
     /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. It should be
     /// above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is a
-    /// third of the available memory.
+    /// third of the heap, as far as there is room.
     /// </summary>
-    public long MaxBacklogBytes { get => field > 0 ? field : Math.Max(HeapBytes / 3, 64L << 20); init; }
+    public long MaxBacklogBytes { get => field > 0 ? field : Heap.LimitOf(HeapPart.Log); init; }
 
-    /// <summary>The memory that the member plans with, in bytes; 0 for that of its container or host.</summary>
+    /// <summary>The size of the container for which the member sizes its buffers, in bytes; 0 for the actual one.</summary>
     internal long MemoryBytes { get; init; }
 
-    /// <summary>The part of that memory that is available for objects now, in bytes.</summary>
-    internal long HeapBytes => Fairness.ProcessMemory.HeapWithin(MemoryBytes);
+    /// <summary>Returns the limit of the heap in bytes; null for that of the process.</summary>
+    internal Func<long>? HeapLimit { get; init; }
 
-    /// <inheritdoc cref="Fairness.ProcessMemory.IsShort"/>
-    internal Func<bool> IsMemoryShort { get; init; } = () => Fairness.ProcessMemory.IsShort;
+    /// <summary>Each start of a member makes its own plan from the two settings above.</summary>
+    internal HeapPlan Heap { get; init; } = s_noPlan;
 
     /// <summary>The storage quota in bytes; 0 for etcd's default of 2 GiB, a negative number for no quota.</summary>
     public long QuotaBackendBytes { get; init; }

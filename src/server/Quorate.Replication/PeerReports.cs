@@ -12,6 +12,7 @@ internal sealed class PeerReports
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
     private volatile Dictionary<ulong, Entry> _entries = [];
+    private volatile Tuple<ulong, long> _smallestVoter = new(0, long.MaxValue);
     private Progress? _latest;
 
     /// <summary>A state of the cluster that every member should have reached by now.</summary>
@@ -20,6 +21,9 @@ internal sealed class PeerReports
     /// <summary>Whether there is a fault, whose end should be noticed soon.</summary>
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
         || each.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
+
+    /// <summary>The other voter that can hold the least data, and how many bytes. A silent one keeps its last limit.</summary>
+    public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
     /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
     public ContactListResponse? ReportOf(ulong id) => _entries.GetValueOrDefault(id)?.Report;
@@ -42,7 +46,16 @@ internal sealed class PeerReports
         // An election delays all members.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
-            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id)));
+            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id), DataLimitOf(member.Id)));
+        _smallestVoter = local.Cluster.Voters.Select(voter => Tuple.Create(voter.Id, DataLimitOf(voter.Id)))
+            .MinBy(voter => voter.Item2) ?? _smallestVoter;
+
+        long DataLimitOf(ulong id) => told.GetValueOrDefault(id) switch
+        {
+            null => _entries.GetValueOrDefault(id)?.DataLimit ?? long.MaxValue,
+            { Report.DataLimit: > 0 and long limit } => limit,
+            _ => long.MaxValue,
+        };
 
         ulong? AppliedBy(ulong id) => id == local.Id ? local.AppliedIndex : told.GetValueOrDefault(id)?.AppliedIndex;
 
@@ -58,7 +71,7 @@ internal sealed class PeerReports
         };
     }
 
-    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition);
+    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition, long DataLimit);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

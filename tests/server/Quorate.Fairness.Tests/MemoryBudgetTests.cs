@@ -97,7 +97,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_member_plans_with_at_least_128_MiB() => Assert.Equal(96 << 20, ProcessMemory.HeapWithin(512));
+    public void A_member_plans_with_at_least_128_MiB() => Assert.Equal(96 << 20, new HeapPlan(memory: 512).BufferHeap);
 
     private Reservation Hold(string account, long bytes, Action? evict = null)
     {

@@ -42,20 +42,19 @@ public sealed class BoundedMemoryTests : IDisposable
         if (isPacked)
         {
             _store.Keyspace.Reload();
+            Enumerable.Range(0, 300).ToList().ForEach(number => _store.Put($"k{number:d3}", "v"));
         }
 
         WeakReference first = HistoryOf("k000"u8);
         _store.Keyspace.Compact(_store.Keyspace.Revision);
-        while (_store.Keyspace.CompactedRows < 100)
-        {
-            _store.Keyspace.CompactStep(10);
-        }
+        _store.Keyspace.ScanCompacted(1000);
+        _store.Keyspace.RemoveCompacted(10);
 
         GC.Collect();
 
         Assert.Equal((true, false), (_store.Keyspace.IsCompacting, first.IsAlive));
         _store.Keyspace.CompactStep(1000);
-        Assert.Equal((false, 300), (_store.Keyspace.IsCompacting, _store.Keyspace.CompactedRows));
+        Assert.Equal((false, isPacked ? 600 : 300), (_store.Keyspace.IsCompacting, _store.Keyspace.CompactedRows));
     }
 
     private static List<long> RevisionsIn(WatchStream stream)

@@ -16,12 +16,9 @@ internal static class IndexText
             // Omit revisions that compaction removes. The text then does not depend on how far an interrupted compaction got.
             var revisions = new List<Revision>();
             entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
-            var history = new KeyHistory(entry.Key);
-            revisions.ForEach(revision => history.Add(revision, created, version));
-            if (history.Compact(keyspace.CompactedRevision, []) is { } left)
+            revisions = [.. Revision.KeptOf([.. revisions], keyspace.CompactedRevision)];
+            if (revisions.Count > 0)
             {
-                revisions.Clear();
-                left.CopyRevisions(long.MaxValue, revisions);
                 text.Append($"\n{Encoding.Latin1.GetString(entry.Key)} {created} {version} {leases.LeaseOf(entry.Key)}");
                 revisions.ForEach(revision => text.Append($" {revision.Main}_{revision.Sub}{(revision.IsTombstone ? "t" : "")}"));
             }

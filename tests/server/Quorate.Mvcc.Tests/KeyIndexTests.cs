@@ -16,12 +16,14 @@ public sealed class KeyIndexTests
     public void Current_and_old_views_of_the_key_index_match_a_reference_implementation_after_random_operations()
     {
         int packed = 0;
-        for (int seed = 1; seed <= 30; seed++)
+        for (int seed = 1; seed <= 60; seed++)
         {
             var random = new Random(seed);
             _model.Clear();
-            int leastChanged = random.Next(1, 50), runLength = random.Next(2, 60);
-            var index = new KeyIndex(PackedKeys.Empty, [], leastChanged, runLength);
+            int leastChanged = random.Next(1, 50), runLength = random.Next(2, seed % 4 == 0 ? 6 : 60);
+            var index = new KeyIndex([], []);
+            var packer = new IndexPacker(index, leastChanged, runLength) { Fullness = random.NextDouble };
+            IndexCompaction? compaction = null;
             int keys = random.Next(5, 300);
             var views = new Queue<(KeyIndexView View, long Revision, string Expected)>();
             long revision = 1, compacted = 0;
@@ -35,15 +37,20 @@ public sealed class KeyIndexTests
                     case < 75:
                         Delete(index, KeyOf(random, keys), ++revision);
                         break;
-                    case < 95:
-                        index.Pack(64);
+                    case < 85:
+                        packer.Pack(64, revision);
                         break;
-                    case < 97 when revision > compacted + 1:
+                    case < 97 when compaction is not null:
+                        compaction = Continue(compaction, index, compacted, revision, steps: random.Next(30));
+                        break;
+                    case < 87 when revision > compacted + 1:
                         compacted = random.NextInt64(compacted + 1, revision + 1);
-                        Compact(index, compacted);
+                        compaction = new IndexCompaction(index, packer, compacted);
                         break;
-                    default:
-                        index = random.Next(4) == 0 ? Reloaded(leastChanged, runLength) : index;
+                    case 99 when random.Next(2) == 0:
+                        (index, compaction) = (Reloaded(compacted, runLength, maxBytes: random.Next(9000, 30_000)), null);
+                        packer = new IndexPacker(index, leastChanged, runLength) { Fullness = random.NextDouble };
+                        CompareRevisions(index, compacted);
                         break;
                 }
 
@@ -52,12 +59,15 @@ public sealed class KeyIndexTests
                 {
                     views.Enqueue((index.Published, revision, Describe(revision)));
                     Compare(index, revision, random, keys, $"seed {seed} step {step}");
+                    long old = random.NextInt64(compacted, revision + 1);
+                    Assert.Equal(Describe(old), Describe(index.Published, old));
                 }
 
                 if (views.Count > 5)
                 {
                     (KeyIndexView view, long at, string expected) = views.Dequeue();
                     Assert.Equal(expected, Describe(view, at));
+                    Assert.Equal(expected.Count('@'), view.CountLive([], [byte.MaxValue], at));
                 }
             }
 
@@ -102,7 +112,7 @@ public sealed class KeyIndexTests
             loader.Add(Bytes($"{row % Keys}".PadLeft(200)), new Revision(2 + row, 0, false), 2 + (row % Keys), 1 + (row / Keys));
         }
 
-        Assert.InRange(loader.Size, 0, (16 * Rows) + (250 * Keys));
+        Assert.InRange(loader.Size, 0, (16 * Rows) + (260 * Keys));
         KeyEntry entry = loader.Build().Published.Find(Bytes("7".PadLeft(200)))!.Value;
         List<Revision> revisions = [];
         entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
@@ -116,7 +126,7 @@ public sealed class KeyIndexTests
         static PackedRun RunOf(byte letter)
         {
             var builder = new PackedRunBuilder(1);
-            builder.Add(Enumerable.Repeat(letter, 1 << 20).ToArray(), new Revision(letter, 0, false), letter, 1);
+            builder.Add(Enumerable.Repeat(letter, 1 << 20).ToArray(), [new Revision(letter, 0, false)], letter, 1);
             return builder.Build()[0];
         }
 
@@ -132,7 +142,8 @@ public sealed class KeyIndexTests
     {
         const int Keys = 300, Changes = 20_000;
         var history = new History();
-        var index = new KeyIndex(PackedKeys.Empty, [], leastChanged: 20, runLength: 16);
+        var index = new KeyIndex([], []);
+        var packer = new IndexPacker(index, leastHistories: 20, runLength: 16) { Fullness = new Random(2).NextDouble };
         long revision = 1, compacted = 0, reads = 0;
         string[] keys = [.. Enumerable.Range(0, Keys).Select(key => $"k{key:d3}")];
         using var done = new CancellationTokenSource();
@@ -159,25 +170,26 @@ public sealed class KeyIndexTests
             string key = keys[random.Next(Keys)];
             bool isLive = index.Working.Find(Bytes(key)) is { IsLive: true }, isDelete = isLive && random.Next(3) == 0;
             history.Add(next, [(key, isDelete ? null : $"{next}")]);
-            KeyHistory versions = index.GetOrAdd(Bytes(key));
-            versions.Add(new Revision(next, 0, isDelete), next, 1);
-            if (isDelete || !isLive)
+            if (isDelete)
             {
-                index.CountLive(versions, isDelete ? -1 : 1);
+                index.Delete(index.Find(Bytes(key))!.Value, new Revision(next, 0, true));
+            }
+            else
+            {
+                index.Add(index.GetOrAdd(Bytes(key)), new Revision(next, 0, false), next, 1);
             }
 
-            index.Pack(64);
+            packer.Pack(64, next);
             index.Publish(next);
             Volatile.Write(ref revision, next);
             if (next % 500 == 0)
             {
                 Volatile.Write(ref compacted, next - random.Next(100));
-                foreach ((KeyHistory each, _) in index.Published.Histories([], isInRun: false))
+                for (var compaction = new IndexCompaction(index, packer, compacted); compaction.Step(10);)
                 {
-                    index.Compact(each.Key, compacted, []);
+                    index.Publish(next);
                 }
 
-                index.ExpectPacking();
                 index.Publish(next);
             }
         }
@@ -209,11 +221,7 @@ public sealed class KeyIndexTests
         }
 
         versions.Add((new Revision(revision, 0, false), created, version));
-        history.Add(new Revision(revision, 0, false), created, version);
-        if (!isLive)
-        {
-            index.CountLive(history, 1);
-        }
+        index.Add(history, new Revision(revision, 0, false), created, version);
     }
 
     private void Delete(KeyIndex index, string key, long revision)
@@ -224,60 +232,56 @@ public sealed class KeyIndexTests
         if (isLive)
         {
             versions!.Add((new Revision(revision, 0, true), 0, 0));
-            KeyHistory history = index.GetOrAdd(Bytes(key));
-            history.Add(new Revision(revision, 0, true), 0, 0);
-            index.CountLive(history, -1);
+            index.Delete(index.Find(Bytes(key))!.Value, new Revision(revision, 0, true));
         }
     }
 
-    private void Compact(KeyIndex index, long at)
+    /// <summary>Returns null if the compaction has ended.</summary>
+    private IndexCompaction? Continue(IndexCompaction compaction, KeyIndex index, long at, long revision, int steps)
     {
-        var removed = new List<Revision>();
-        foreach ((KeyHistory history, _) in index.Published.Histories([], isInRun: false))
+        for (; steps > 0; steps--)
         {
-            index.Compact(history.Key, at, removed);
-        }
-
-        index.ExpectPacking();
-        var expected = new List<Revision>();
-        foreach (string key in _model.Keys.ToArray())
-        {
-            List<(Revision Revision, long Created, long Version)> versions = _model[key];
-            int kept = versions.FindLastIndex(version => version.Revision.Main <= at);
-            if (kept >= 0 && versions[kept].Revision is { IsTombstone: true } tombstone && tombstone.Main < at)
+            bool hasMore = compaction.Step(5);
+            index.Publish(revision);
+            if (!hasMore)
             {
-                kept++;
-            }
-
-            expected.AddRange(versions.Take(kept).Select(version => version.Revision));
-            versions.RemoveRange(0, Math.Max(kept, 0));
-            if (versions.Count == 0)
-            {
-                _model.Remove(key);
+                CompareRevisions(index, at);
+                return null;
             }
         }
 
-        Assert.Equal(expected.Order(), removed.Order());
+        return compaction;
+    }
+
+    private void CompareRevisions(KeyIndex index, long compacted)
+    {
+        List<Revision> found = [];
+        index.Walk([], null).ToList().ForEach(key => key.CopyRevisions(long.MaxValue, found, out _, out _));
+        Assert.Equal(_model.Values.SelectMany(versions => versions.Select(each => each.Revision).Where((each, place) =>
+            each.Main > compacted
+            || (!each.IsTombstone && versions.Skip(place + 1).All(next => next.Revision.Main > compacted)))), found);
     }
 
     /// <summary>
     /// Builds a key index from the revisions in <c>_model</c>, as a restarted member builds one from its database.
     /// </summary>
-    private KeyIndex Reloaded(int leastChanged, int runLength)
+    private KeyIndex Reloaded(long compacted, int runLength, long maxBytes)
     {
-        using var loader = new IndexLoader();
+        using var loader = new IndexLoader { Compacted = compacted, RunLength = runLength, MaxBytes = maxBytes };
         foreach ((string key, (Revision revision, long created, long version)) in _model
             .SelectMany(pair => pair.Value.Select(version => (pair.Key, version))).OrderBy(row => row.version.Revision))
         {
             loader.Add(Bytes(key), revision, created, version);
         }
 
-        return loader.Build(leastChanged, runLength);
+        return loader.Build();
     }
 
     private void Compare(KeyIndex index, long revision, Random random, int keys, string where)
     {
         Assert.True(Describe(revision) == Describe(index.Published, revision), where);
+        KeyHistory[] histories = [.. index.Published.Histories([], isInRun: false).Select(each => each.History).Distinct()];
+        Assert.Equal((histories.Length, histories.Sum(each => each.Size)), (index.HistoryCount, index.HistoryBytes));
         string from = KeyOf(random, keys), below = KeyOf(random, keys);
         string[] expected = [.. _model.Where(pair => string.CompareOrdinal(pair.Key, from) >= 0
             && string.CompareOrdinal(pair.Key, below) < 0 && !pair.Value[^1].Revision.IsTombstone).Select(pair => pair.Key)];

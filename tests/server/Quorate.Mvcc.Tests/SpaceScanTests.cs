@@ -172,6 +172,6 @@ public sealed class SpaceScanTests : IDisposable
         _store.Keyspace.Compact(revision);
         var kept = _changes.Where(each => each.Revision <= revision).GroupBy(each => each.Key).Select(each => each.Last())
             .Where(last => last.Length is not null).ToHashSet();
-        _changes.RemoveAll(each => each.Revision < revision && !kept.Contains(each));
+        _changes.RemoveAll(each => each.Revision <= revision && !kept.Contains(each));
     }
 }

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
@@ -17,12 +18,12 @@ internal sealed class TestStore : IDisposable
     /// <param name="storedIndex">
     /// The path prefix of the files in which the in-memory key index is saved for the next start; null to not save the index.
     /// </param>
-    public TestStore(IFileSystem files, string path, string? storedIndex = null)
+    public TestStore(IFileSystem files, string path, string? storedIndex = null, HeapPlan? heap = null)
     {
         _files = files;
         Backend = Backend.Open(files, path, new BoltOptions { GrowthStep = 1 << 16 }, storedIndex);
         Leases = new Lessor(Backend, new FakeTimeProvider(), 1);
-        Keyspace = new Keyspace(Backend, Leases);
+        Keyspace = new Keyspace(Backend, Leases, heap ?? new HeapPlan());
         Watches = new WatchHub(Keyspace);
     }
 

@@ -12,6 +12,7 @@ namespace Quorate.Diagnostics.Logging;
 internal sealed class QueuedOutput : ILogOutput
 {
     private const int MaxLines = 10_000;
+    private const int MaxBytes = 3 << 20;
 
     private static readonly TimeSpan s_closeTimeout = TimeSpan.FromSeconds(2);
 
@@ -19,6 +20,7 @@ internal sealed class QueuedOutput : ILogOutput
     private readonly BlockingCollection<(LogLevel Level, byte[] Line)> _lines = new(MaxLines);
     private readonly Thread _writer;
     private long _dropped;
+    private long _bytes;
 
     /// <summary>When the present line was begun, by <see cref="Environment.TickCount64"/>; 0 between lines.</summary>
     private long _lineBegan;
@@ -38,7 +40,11 @@ internal sealed class QueuedOutput : ILogOutput
     {
         try
         {
-            if (!_lines.TryAdd((level, line)))
+            if (Volatile.Read(ref _bytes) < MaxBytes && _lines.TryAdd((level, line)))
+            {
+                Interlocked.Add(ref _bytes, line.Length);
+            }
+            else
             {
                 Interlocked.Increment(ref _dropped);
             }
@@ -71,6 +77,7 @@ internal sealed class QueuedOutput : ILogOutput
     {
         foreach ((LogLevel level, byte[] line) in _lines.GetConsumingEnumerable())
         {
+            Interlocked.Add(ref _bytes, -line.Length);
             Volatile.Write(ref _lineBegan, Environment.TickCount64);
             foreach (ILogOutput output in _outputs)
             {

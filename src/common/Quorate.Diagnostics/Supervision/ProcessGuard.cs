@@ -9,7 +9,7 @@ namespace Quorate.Diagnostics.Supervision;
 /// </summary>
 internal sealed class ProcessGuard
 {
-    private const string MemoryRemedy = "raise the memory limit, or reduce the number of keys, connections and large requests";
+    private const string MemoryRemedy = "raise the memory limit; see docs/operations/runbooks/full-memory.md";
     private const string ThreadRemedy = "raise the limit of threads (pids limit, TasksMax, ulimit -u), or that of memory";
 
     /// <summary>Deadlines are counted in ticks, so that a suspended process does not miss them.</summary>

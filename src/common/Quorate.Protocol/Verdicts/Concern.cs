@@ -13,7 +13,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer
         or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint or ConcernKind.CertificateExpiring
         or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected or ConcernKind.SlowDisk
-        or ConcernKind.SlowLink or ConcernKind.ReplacementPending or ConcernKind.ZoneCritical);
+        or ConcernKind.SlowLink or ConcernKind.ReplacementPending or ConcernKind.ZoneCritical or ConcernKind.MemoryLow
+        or ConcernKind.LogStalled);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
@@ -60,6 +61,8 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         ConcernKind.MemberStalled => "member_stalled",
         ConcernKind.ReplacementPending => "replacement_pending",
         ConcernKind.ZoneCritical => "zone_critical",
+        ConcernKind.MemoryLow => "memory_low",
+        ConcernKind.LogStalled => "log_stalled",
         _ => throw new ArgumentOutOfRangeException(nameof(kind)),
     };
 }

@@ -17,20 +17,24 @@ internal static class ConcernFinder
             new Concern(ConcernKind.Diverged, member.Id, $"{member.Label} serves no clients, because its keys differ from those "
                 + $"of a majority. Stop it, keep a copy of its data directory, and {VerbFor(member)} it",
                 $"etcdctl member {VerbFor(member)} {Argument(cluster, member)}")));
+        Concern[] memory = [.. cluster.Members.SelectMany(member => member.Findings)
+            .Where(each => each.Kind == ConcernKind.MemoryLow).DistinctBy(each => each.MemberId)];
+        string more = memory.Length > 0 ? "add memory, " : "";
         foreach (string alarm in alarms.Distinct())
         {
             found.Add(new Concern(ConcernKind.Alarm, 0, alarm == "NOSPACE"
-                ? "The NOSPACE alarm blocks writes. Compact and defragment, free disk space, or raise the quota. "
+                ? $"The NOSPACE alarm blocks writes. Compact and defragment, {more}free disk space, or raise the quota. "
                     + "If the alarm remains, disarm it"
                 : $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` names, then disarm it",
                 "etcdctl alarm disarm"));
         }
 
         found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct()
-            .Where(each => each.Kind != ConcernKind.SlowLink)
+            .Where(each => each.Kind is not (ConcernKind.SlowLink or ConcernKind.MemoryLow))
             .Where(each => each.Kind != ConcernKind.PeerUnreachable
                 || cluster.Members.Any(member => member.Id == each.MemberId && member.IsUp))
             .OrderBy(each => each.IsFault ? 0 : 1));
+        found.AddRange(memory);
         found.AddRange(SlowLinks(cluster));
         found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
             member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact old revisions")));

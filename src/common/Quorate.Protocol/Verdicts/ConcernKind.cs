@@ -95,4 +95,10 @@ public enum ConcernKind
 
     /// <summary>The cluster would lose its quorum with one of its zones.</summary>
     ZoneCritical,
+
+    /// <summary>Keys, leases and users take most of the memory that a member has for them. Writes may soon be refused.</summary>
+    MemoryLow,
+
+    /// <summary>A member works, but nothing reads its diagnostic log.</summary>
+    LogStalled,
 }

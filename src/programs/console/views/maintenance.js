@@ -14,9 +14,12 @@ import { LiveTable } from '../parts/table.js';
  * @typedef {import('../parts/cluster.js').Alarm & { name: string }} Alarm With the name of its member.
  */
 
+/** The alarm for a full memory belongs to no member, and has this id. */
+const MEMORY_ID = '120282395144825';
+
 /** @type {Record<string, string>} */
 const ADVICE = {
-  NOSPACE: 'Compact and defragment first: the alarm comes back while a database is above its quota.',
+  NOSPACE: 'Compact and defragment first: the alarm comes back while a database is above its quota, or memory is full.',
   CORRUPT: 'Replace the member first: its data differs from that of the others, and clients could read it.',
 };
 
@@ -82,7 +85,8 @@ export async function view(page, _, signal) {
     const [{ list: all }, text] = await Promise.all([judgedMembers(), metrics()]);
     const own = latestStatus(all);
     const nameOf = (/** @type {string} */ id) => all.find((each) => each.decimal === id)?.name || toHexId(id);
-    alarms.update((own?.alarms ?? []).map((each) => ({ ...each, name: nameOf(each.memberID) })));
+    const ownerOf = (/** @type {string} */ id) => (id === MEMORY_ID ? 'all members (memory)' : nameOf(id));
+    alarms.update((own?.alarms ?? []).map((each) => ({ ...each, name: ownerOf(each.memberID) })));
     databases.update(all.filter((each) => each.name));
     const compacted = series(text, 'etcd_debugging_mvcc_compact_revision')[0]?.value ?? 0;
     fill(revisions, own && `The latest revision is ${own.revision}.`, compacted > 0 && ` The history begins at ${compacted}.`);

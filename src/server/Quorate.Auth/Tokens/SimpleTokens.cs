@@ -44,7 +44,9 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         Sweep();
         Queue<Entry> own = CollectionsMarshal.GetValueRefOrAddDefault(_byUser, user, out _) ??= [];
         _longest = own.Count >= _longest.Count ? own : _longest;
-        if ((long)_count * TokenSize >= maxBytes?.Invoke())
+
+        // The limit falls as the data grows. Evicting two for one lets the tokens follow it.
+        for (int evicted = 0; evicted < 2 && (long)_count * TokenSize >= maxBytes?.Invoke(); evicted++)
         {
             Evict(_longest);
         }

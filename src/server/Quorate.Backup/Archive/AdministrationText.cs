@@ -64,8 +64,17 @@ internal static class AdministrationText
         return changes;
     }
 
-    private static ByteString Digest(Administration state, IEnumerable<string> lines) => ByteString.CopyFrom(
-        SHA256.HashData(Encoding.UTF8.GetBytes($"{state.AuthRevision}\n{string.Join('\n', lines)}")), 0, sizeof(long));
+    private static ByteString Digest(Administration state, IEnumerable<string> lines)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        hash.AppendData(Encoding.UTF8.GetBytes($"{state.AuthRevision}"));
+        foreach (string line in lines.DefaultIfEmpty(""))
+        {
+            hash.AppendData(Encoding.UTF8.GetBytes($"\n{line}"));
+        }
+
+        return ByteString.CopyFrom(hash.GetHashAndReset(), 0, sizeof(long));
+    }
 
     private static string Join(string kind, IEnumerable<string> items) =>
         string.Join(", ", items) is { Length: > 0 } all ? $"{kind}s: {all}" : $"no {kind}";

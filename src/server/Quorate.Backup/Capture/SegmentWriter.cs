@@ -20,6 +20,9 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// <summary>A clock that is corrected by less was not set.</summary>
     private const long SmallCorrection = 1000;
 
+    /// <summary>In bytes. A buffer that doubles beyond this size briefly takes up to six times as much.</summary>
+    private static readonly long s_mostInMemory = Math.Min(2 * FullLength, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
+
     private Stream _records = new MemoryStream();
     private ScratchFile? _overflow;
     private Sample _sample = position.Sample;
@@ -157,7 +160,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         {
             RecordFile.Append(_records, _from.Mark(new Record { Head = new FileHead(head) { After = _after } }));
         }
-        else if (_overflow is null && _records.Length > 2 * FullLength)
+        else if (_overflow is null && _records.Length > s_mostInMemory)
         {
             // One revision can be of any size, such as the deletion of all keys.
             _overflow = ScratchFile.Create(store, _records.Length);

@@ -11,6 +11,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
@@ -40,6 +41,9 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
 
     /// <summary>All client ports share it.</summary>
     private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(log);
+
+    /// <summary>Counts the client connections in the plan of a member.</summary>
+    public void Join(HeapPlan plan) => ClientLimit.Memory.Join(plan, () => ClientLimit.Open);
 
     public void RegisterMetrics(MetricRegistry registry)
     {

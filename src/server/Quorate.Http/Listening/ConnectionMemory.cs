@@ -21,6 +21,7 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     private const long HandshakeExtra = 40 << 10;
     private const long Http1Extra = 11 << 10;
 
+    private HeapPlan? _plan;
     private long _streams;
     private long _native;
     private long _handshakes;
@@ -34,10 +35,24 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     public bool HasTls { get; set; }
 
     /// <summary>The number of connections that fit now, including the open ones.</summary>
-    public long Capacity => Math.Max(CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)), Least);
+    public long Capacity => Math.Max(Least, Math.Min(CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)),
+        (_plan?.LimitOf(HeapPart.Connections) / HeapOfOne) ?? long.MaxValue));
 
-    /// <summary>Connections and streams get two thirds of the heap that is free at the start.</summary>
-    private long Room => (limits().Heap - BaseHeap) / 3 * 2;
+    private long HeapOfOne => HasTls ? TlsHeap : PlainHeap;
+
+    private long Data => _plan?.DataBytes ?? 0;
+
+    /// <summary>Connections and streams get two thirds of the heap that the data leaves free.</summary>
+    private long Room => (limits().Heap - BaseHeap - Data) / 3 * 2;
+
+    /// <summary>Reports to the plan of a member, and keeps within it from now on.</summary>
+    /// <param name="open">Returns the number of connections.</param>
+    public void Join(HeapPlan plan, Func<long> open)
+    {
+        plan.Register(HeapPart.Connections, () => (open() * HeapOfOne) + (_http1 * Http1Extra));
+        plan.StreamBytes = () => Volatile.Read(ref _streams);
+        _plan = plan;
+    }
 
     /// <summary>Counts a stream if it fits. Some always do, so that leaked connections do not stop all new watches.</summary>
     public bool TryAddStream(long bytes, long connections)
@@ -66,7 +81,7 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     private long CapacityBeside(long streams, long handshakes)
     {
         long heap = streams + (Volatile.Read(ref _http1) * Http1Extra);
-        long total = heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
+        long total = Data + heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
         return HasTls ? Math.Min((Room - heap) / TlsHeap, (limits().Total - BaseTotal - total) / TlsTotal)
             : (Room - heap) / PlainHeap;
     }

@@ -174,8 +174,8 @@ public sealed partial class Backend
         }
     }
 
-    internal void BeginStoringIndex(long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf) =>
-        _indexFiles?.Begin(revision, view, leaseOf);
+    internal void BeginStoringIndex(long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf) =>
+        _indexFiles?.Begin(revision, index, leaseOf);
 
     /// <summary>Returns the stored index that was loaded, once. Null if the index must be built from all rows.</summary>
     internal StoredIndex? DetachStoredIndex() => _indexFiles?.DetachStored();

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Grpc.Core;
+using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -94,6 +95,9 @@ public sealed partial class Backend : IDisposable
     /// <summary>The changes to commit. Only the applier may use them.</summary>
     internal Batch Pending => _current;
 
+    /// <summary>The batch that is being committed; null if there is none.</summary>
+    internal Batch? Frozen => Volatile.Read(ref _frozen);
+
     /// <summary>The durations of the last commit's phases. Only handlers of <see cref="Committed"/> may read it.</summary>
     public BoltCommitTimes LastCommit { get; private set; }
 
@@ -183,50 +187,32 @@ public sealed partial class Backend : IDisposable
         _current.AddRow(main, sub, isTombstone, value);
     }
 
-    /// <summary>Returns all pairs of a bucket in key order, with uncommitted changes. Only the applier may call it.</summary>
-    public IReadOnlyList<(byte[] Key, byte[] Value)> ReadAll(byte[] bucket)
+    /// <summary>Adds the deletions of some keys to the bucket "key".</summary>
+    internal void PutRows(Tombstones keys, int firstSub)
     {
-        var pairs = new List<(byte[] Key, byte[] Value)>();
-        var changes = new Dictionary<byte[], byte[]?>(ByteOrder.Instance);
+        _indexFiles?.AddRow(keys.KeyBytes, keys.Count);
+        _current.AddRows(keys, firstSub);
+    }
+
+    /// <summary>Returns all pairs of a bucket in key order, with uncommitted changes. Only the applier may call it.</summary>
+    public IReadOnlyList<(byte[] Key, byte[] Value)> ReadAll(byte[] bucket) =>
+        [.. Read(bucket).OrderBy(pair => pair.Key, ByteOrder.Instance)];
+
+    /// <summary>Like <see cref="ReadAll"/>, but one pair at a time, and with the uncommitted ones last.</summary>
+    internal IEnumerable<(byte[] Key, byte[] Value)> Read(byte[] bucket)
+    {
         BackendView view = AcquireView();
         try
         {
-            foreach (Batch? batch in (Batch?[])[view.Committing, view.Current])
+            foreach ((byte[], byte[]) pair in view.Read(bucket))
             {
-                foreach ((byte[] of, byte[] key, byte[]? value) in batch?.Changes ?? [])
-                {
-                    if (of.AsSpan().SequenceEqual(bucket))
-                    {
-                        changes[key] = value;
-                    }
-                }
-            }
-
-            if (view.Committed.Bucket(bucket) is { } committed)
-            {
-                BoltCursor cursor = committed.Cursor();
-                for (bool more = cursor.First(); more; more = cursor.Next())
-                {
-                    byte[] key = cursor.Key.ToArray();
-                    if (!changes.ContainsKey(key))
-                    {
-                        pairs.Add((key, cursor.Value.ToArray()));
-                    }
-                }
+                yield return pair;
             }
         }
         finally
         {
             view.Release();
         }
-
-        if (changes.Count > 0)
-        {
-            pairs.AddRange(changes.Where(change => change.Value is not null).Select(change => (change.Key, change.Value!)));
-            pairs.Sort((left, right) => ByteOrder.Instance.Compare(left.Key, right.Key));
-        }
-
-        return pairs;
     }
 
     /// <summary>Returns a committed value of the bucket "meta"; an empty array if there is none.</summary>
@@ -294,7 +280,7 @@ public sealed partial class Backend : IDisposable
             long start = System.Diagnostics.Stopwatch.GetTimestamp();
             using (BoltWriteTransaction transaction = _database.BeginWrite())
             {
-                Write(batch, transaction);
+                batch.WriteTo(transaction);
                 transaction.StoredIndexId = batch.StoredIndexId;
                 transaction.Commit();
                 LastCommit = transaction.Times;
@@ -363,6 +349,7 @@ public sealed partial class Backend : IDisposable
             _view.Release();
         }
 
+        DetachStoredIndex()?.Dispose();
         _database.DisposeWhenUnused();
     }
 
@@ -433,34 +420,5 @@ public sealed partial class Backend : IDisposable
     {
         using BoltReadTransaction state = database.BeginRead();
         return Buckets.All.All(name => state.Bucket(name) is not null);
-    }
-
-    private static void Write(Batch batch, BoltWriteTransaction transaction)
-    {
-        BoltWriteBucket rows = transaction.Bucket(Buckets.Key);
-
-        // New revisions always go to the end of the bucket, so its pages can be filled almost completely.
-        rows.FillPercent = 0.9;
-        int left = batch.RowCount;
-        byte[] keys = new byte[left * (long)RevisionKey.TombstoneLength];
-        foreach (Batch.PendingRow row in batch.Rows)
-        {
-            int offset = --left * RevisionKey.TombstoneLength;
-            int length = RevisionKey.Write(keys.AsSpan(offset), row.Main, row.Sub, row.IsTombstone);
-            rows.Put(new ArraySegment<byte>(keys, offset, length), batch.ValueOf(row), left);
-        }
-
-        foreach ((byte[] bucket, byte[] key, byte[]? value) in batch.Changes)
-        {
-            BoltWriteBucket target = bucket == Buckets.Key ? rows : transaction.Bucket(bucket);
-            if (value is null)
-            {
-                target.Delete(key);
-            }
-            else
-            {
-                target.Put(key, value);
-            }
-        }
     }
 }

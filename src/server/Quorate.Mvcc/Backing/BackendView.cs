@@ -97,9 +97,9 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
             }
         }
 
-        if (committing is null || Visit(committing, from, fromSub, visit))
+        if (committing is null || committing.Visit(from, fromSub, visit))
         {
-            Visit(current, from, fromSub, visit);
+            current.Visit(from, fromSub, visit);
         }
     }
 
@@ -119,6 +119,37 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
         return next;
     }
 
+    /// <inheritdoc cref="Backend.Read"/>
+    public IEnumerable<(byte[] Key, byte[] Value)> Read(byte[] bucket)
+    {
+        var changes = new Dictionary<byte[], byte[]?>(ByteOrder.Instance);
+        foreach ((byte[] of, byte[] key, byte[]? value) in (committing?.Changes ?? []).Concat(current.Changes))
+        {
+            if (of.AsSpan().SequenceEqual(bucket))
+            {
+                changes[key] = value;
+            }
+        }
+
+        if (committed.Bucket(bucket) is { } stored)
+        {
+            BoltCursor cursor = stored.Cursor();
+            for (bool more = cursor.First(); more; more = cursor.Next())
+            {
+                byte[] key = cursor.Key.ToArray();
+                if (!changes.ContainsKey(key))
+                {
+                    yield return (key, cursor.Value.ToArray());
+                }
+            }
+        }
+
+        foreach ((byte[] key, byte[]? value) in changes.Where(change => change.Value is not null))
+        {
+            yield return (key, value!);
+        }
+    }
+
     /// <summary>
     /// Returns the bucket that has the rows. If the database is damaged, closes the read transaction before it throws, so that
     /// the database can be closed.
@@ -134,18 +165,5 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
             committed.Dispose();
             throw;
         }
-    }
-
-    private static bool Visit(Batch batch, long from, long fromSub, RowVisitor visit)
-    {
-        foreach (Batch.PendingRow row in batch.RowsFrom(from, fromSub))
-        {
-            if (!visit(row.Main, row.Sub, row.IsTombstone, batch.ValueOf(row)))
-            {
-                return false;
-            }
-        }
-
-        return true;
     }
 }

@@ -1,3 +1,5 @@
+using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Backing;
@@ -9,6 +11,12 @@ namespace Quorate.Mvcc.Backing;
 /// </summary>
 internal sealed class Batch
 {
+    /// <summary>About the most rows or leases on a page of the database.</summary>
+    public const int ItemsPerPage = 100;
+
+    /// <summary>In bytes: what describes a change here, and again what describes an item of a page in a commit.</summary>
+    private const int ItemSize = 64;
+
     /// <summary>
     /// In bytes. Small rows are copied into chunks: they wait long enough to survive a garbage collection, whose time grows with
     /// the number of objects and references.
@@ -25,24 +33,29 @@ internal sealed class Batch
     private int _openSize;
     private PendingRow[] _rows = new PendingRow[64];
     private int _rowCount;
+    private Tombstones[] _deletions = new Tombstones[1];
+    private int _deletionCount;
 
     /// <summary>
-    /// The changes of all buckets in order. For the bucket "key" these are only deletions by compactions; its new rows are in
-    /// <see cref="Rows"/>.
+    /// The changes of all buckets in order. For the bucket "key" these are only deletions by compactions, and not its new rows.
     /// </summary>
     public List<(byte[] Bucket, byte[] Key, byte[]? Value)> Changes { get; } = [];
 
     /// <summary>Whether it changes more than keys and leases: members, users, alarms or versions.</summary>
     public bool HasMetadata { get; private set; }
 
-    public int RowCount => Volatile.Read(ref _rowCount);
+    /// <summary>Whether it has <see cref="Tombstones"/>, which keep parts of the index in memory.</summary>
+    public bool HasLargeDeletion => _deletionCount > 0;
 
     public long RowBytes { get; private set; }
 
-    /// <summary>The approximate size in bytes.</summary>
-    public long MemorySize => RowBytes + (64L * Operations);
+    /// <summary>The approximate size in bytes, with what it keeps of the index.</summary>
+    public long MemorySize { get; private set; }
 
-    public int Operations => _rowCount + Changes.Count;
+    /// <summary>An estimate of the bytes that it takes besides the index while it is committed.</summary>
+    public long CommitSize { get; private set; }
+
+    public int Operations { get; private set; }
 
     /// <summary>The id of the stored index to store with the commit; 0 for none.</summary>
     public UInt128 StoredIndexId { get; set; }
@@ -50,48 +63,140 @@ internal sealed class Batch
     /// <summary>True once the batch is being committed. Nothing may be added to it then.</summary>
     public bool IsFrozen { get; set; }
 
-    public ReadOnlySpan<PendingRow> Rows => _rows.AsSpan(0, _rowCount);
-
     /// <param name="value">Null for a deletion.</param>
     public void AddChange(byte[] bucket, byte[] key, byte[]? value)
     {
+        if (bucket != Buckets.Key && (Changes is not [.., var last] || key.CommonPrefixLength(last.Key) < key.Length - 1))
+        {
+            // The key is probably on another page than the previous one.
+            NoteDecoded(ItemsPerPage);
+        }
+
         Changes.Add((bucket, key, value));
         HasMetadata |= bucket != Buckets.Key && bucket != Buckets.Lease;
+        Count(key.Length + (value?.Length ?? 0));
     }
+
+    /// <summary>Records that the commit will decode this many more items, because they share pages with changed ones.</summary>
+    public void NoteDecoded(long items) => CommitSize += items * ItemSize;
 
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)
     {
         RowBytes += value.Length;
         (int chunk, int offset) = value.Length > MaxCopied ? (Add(ref _chunks, ref _chunkCount, value), 0) : Copy(value);
         Add(ref _rows, ref _rowCount, new PendingRow(main, (int)sub, chunk, value.Length, (ushort)offset, isTombstone));
+        Count(value.Length);
     }
 
-    public ArraySegment<byte> ValueOf(in PendingRow row) => new(Volatile.Read(ref _chunks)[row.Chunk], row.Offset, row.Length);
+    /// <summary>Adds a row for each key of a complete list.</summary>
+    public void AddRows(Tombstones keys, int firstSub)
+    {
+        int list = Add(ref _deletions, ref _deletionCount, keys);
+        Add(ref _rows, ref _rowCount, new PendingRow(keys.Revision, firstSub + keys.Count - 1, ~list, keys.Count, 0, true));
+        RowBytes += keys.KeyBytes;
+        MemorySize += keys.KeptBytes;
+        Operations += keys.Count;
+    }
 
     public bool TryGetRow(long main, long sub, out ArraySegment<byte> value)
     {
-        int index = LowerBound(main, sub, out PendingRow[] rows, out int count);
-        if (index < count && rows[index].Main == main && rows[index].Sub == sub)
+        ReadOnlySpan<PendingRow> rows = RowsFrom(main, sub);
+        bool exists = !rows.IsEmpty && rows[0].Main == main && rows[0].FirstSub <= sub;
+        value = exists ? ValueOf(rows[0], sub) : default;
+        return exists;
+    }
+
+    /// <summary>Passes the rows from a revision on to a function. Returns false as soon as that does.</summary>
+    public bool Visit(long main, long firstSub, RowVisitor visit)
+    {
+        foreach (PendingRow row in RowsFrom(main, firstSub))
         {
-            value = ValueOf(rows[index]);
-            return true;
+            for (long sub = Math.Max(row.FirstSub, row.Main == main ? firstSub : 0); sub <= row.Sub; sub++)
+            {
+                if (!visit(row.Main, sub, row.IsTombstone, ValueOf(row, sub)))
+                {
+                    return false;
+                }
+            }
         }
 
-        value = default;
-        return false;
+        return true;
     }
+
+    public void WriteTo(BoltWriteTransaction transaction)
+    {
+        BoltWriteBucket rows = transaction.Bucket(Buckets.Key);
+
+        // New revisions always go to the end of the bucket, so its pages can be filled almost completely.
+        rows.FillPercent = 0.9;
+        if (HasLargeDeletion)
+        {
+            rows.AppendAtCommit(UncompactedRows());
+        }
+        else
+        {
+            PutRows(rows);
+        }
+
+        foreach ((byte[] bucket, byte[] key, byte[]? value) in Changes)
+        {
+            BoltWriteBucket target = bucket == Buckets.Key ? rows : transaction.Bucket(bucket);
+            if (value is null)
+            {
+                target.Delete(key);
+            }
+            else
+            {
+                target.Put(key, value);
+            }
+        }
+    }
+
+    private void PutRows(BoltWriteBucket bucket)
+    {
+        int left = _rowCount;
+        byte[] keys = new byte[left * (long)RevisionKey.TombstoneLength];
+        foreach (PendingRow row in _rows.AsSpan(0, _rowCount))
+        {
+            int offset = --left * RevisionKey.TombstoneLength;
+            int length = RevisionKey.Write(keys.AsSpan(offset), row.Main, row.Sub, row.IsTombstone);
+            bucket.Put(new ArraySegment<byte>(keys, offset, length), ValueOf(row, row.Sub), left);
+        }
+    }
+
+    /// <summary>Returns the rows, except those that a compaction removes in this same batch.</summary>
+    private IEnumerable<(byte[] Key, ArraySegment<byte> Value)> UncompactedRows()
+    {
+        var removed = Changes.Where(each => each.Bucket == Buckets.Key).Select(each => each.Key).ToHashSet(ByteOrder.Instance);
+        foreach (PendingRow row in _rows.Take(_rowCount))
+        {
+            for (int sub = row.FirstSub; sub <= row.Sub; sub++)
+            {
+                byte[] key = RevisionKey.Encode(row.Main, sub, row.IsTombstone);
+                if (!removed.Contains(key))
+                {
+                    yield return (key, ValueOf(row, sub));
+                }
+            }
+        }
+    }
+
+    private void Count(int bytes)
+    {
+        Operations++;
+        MemorySize += bytes + ItemSize;
+        CommitSize += bytes + (2 * ItemSize);
+    }
+
+    private ArraySegment<byte> ValueOf(in PendingRow row, long sub) => row.Chunk >= 0
+        ? new ArraySegment<byte>(Volatile.Read(ref _chunks)[row.Chunk], row.Offset, row.Length)
+        : RowCodec.EncodeTombstone(Volatile.Read(ref _deletions)[~row.Chunk][(int)sub - row.FirstSub]);
 
     /// <summary>Returns the rows whose revision is at or above the given one.</summary>
-    public ReadOnlySpan<PendingRow> RowsFrom(long main, long sub)
+    private ReadOnlySpan<PendingRow> RowsFrom(long main, long sub)
     {
-        int index = LowerBound(main, sub, out PendingRow[] rows, out int count);
-        return rows.AsSpan(index, count - index);
-    }
-
-    private int LowerBound(long main, long sub, out PendingRow[] rows, out int count)
-    {
-        count = Volatile.Read(ref _rowCount);
-        rows = Volatile.Read(ref _rows);
+        int count = Volatile.Read(ref _rowCount);
+        PendingRow[] rows = Volatile.Read(ref _rows);
 
         // Most reads ask for rows that are older than the batch, so check that first.
         int low = 0, high = count > 0 && main < rows[0].Main ? 0 : count;
@@ -109,7 +214,7 @@ internal sealed class Batch
             }
         }
 
-        return low;
+        return rows.AsSpan(low, count - low);
     }
 
     /// <summary>Stores an item and then publishes the new count. Returns the item's index.</summary>
@@ -140,6 +245,13 @@ internal sealed class Batch
         return (_openChunk, _openUsed - value.Length);
     }
 
+    /// <summary>A row, or the rows of a list of <see cref="Tombstones"/>.</summary>
+    /// <param name="Sub">For a list, that of its last row.</param>
+    /// <param name="Chunk">For a list, the complement of its index in <see cref="_deletions"/>.</param>
+    /// <param name="Length">In bytes; for a list, the number of its rows.</param>
     /// <param name="Offset">Below <see cref="ChunkSize"/>.</param>
-    public readonly record struct PendingRow(long Main, int Sub, int Chunk, int Length, ushort Offset, bool IsTombstone);
+    private readonly record struct PendingRow(long Main, int Sub, int Chunk, int Length, ushort Offset, bool IsTombstone)
+    {
+        public int FirstSub => Chunk >= 0 ? Sub : Sub - Length + 1;
+    }
 }

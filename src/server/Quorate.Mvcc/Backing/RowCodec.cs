@@ -21,6 +21,8 @@ public static class RowCodec
         return bytes;
     }
 
+    internal static byte[] EncodeTombstone(ReadOnlySpan<byte> key) => Encode(key, 0, 0, 0, default, 0);
+
     /// <summary>Encodes a row into a buffer that has room for it, and advances the position.</summary>
     internal static void Write(byte[] bytes, ref int position, ReadOnlySpan<byte> key, long created, long modified, long version,
         ReadOnlySpan<byte> value, long lease)

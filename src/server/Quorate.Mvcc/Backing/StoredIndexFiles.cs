@@ -18,8 +18,8 @@ namespace Quorate.Mvcc.Backing;
 /// <item>The file is written while keys change, so it may have parts of changes that are newer than its revision. The first
 /// commit with the id is made after the file is complete and synced, and includes everything that was changed until then. So for
 /// each such key the database has a row after the file's revision, and this row takes precedence.</item>
-/// <item>Rows never change, and only compactions remove them. The start applies the last finished compaction to the loaded index,
-/// which has the same effect as all compactions in order. An unfinished one is repeated, as after every start.</item>
+/// <item>Rows never change, and only compactions remove them. The start applies the last compaction to the loaded index, which
+/// has the same effect as all compactions in order. An unfinished one finds its remaining rows in the database.</item>
 /// <item>If a compaction removes a row after the file's revision, nothing else may tell that its key has changed. So the commit
 /// that removes the first such row leaves the id out, and a file that is still being written is given up
 /// (<see cref="RemoveRow"/>).</item>
@@ -86,8 +86,8 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         return stored;
     }
 
-    /// <summary>Counts a row that a start would have to read in addition to the file.</summary>
-    public void AddRow(int length) => _rows += length + BytesOfRow;
+    /// <summary>Counts rows that a start would have to read in addition to the file.</summary>
+    public void AddRow(long length, long count = 1) => _rows += length + (count * BytesOfRow);
 
     /// <summary>Invalidates the files that would miss a change once a row is removed.</summary>
     public void RemoveRow(long main)
@@ -125,11 +125,11 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     public bool IsOlderThan(long revision) => Volatile.Read(ref _draft) is null && _id != 0 && _revision < revision;
 
     /// <summary>Begins a new file, which <see cref="Step"/> writes. The applier calls it between two log entries.</summary>
-    public void Begin(long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf)
+    public void Begin(long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf)
     {
         // 122 bits of a new GUID are random.
         UInt128 id = MemoryMarshal.Read<UInt128>(Guid.NewGuid().ToByteArray());
-        Volatile.Write(ref _draft, new Draft(id, revision, view, leaseOf, 1 - _place, _rows));
+        Volatile.Write(ref _draft, new Draft(id, revision, index, leaseOf, 1 - _place, _rows));
     }
 
     /// <summary>Writes the next part of the file. Returns false if there is nothing left to do.</summary>
@@ -237,7 +237,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         try
         {
             file.SetLength(0);
-            return new StoredIndexWriter(file, draft.Id, draft.Revision, draft.View, draft.LeaseOf);
+            return new StoredIndexWriter(file, draft.Id, draft.Revision, draft.Index, draft.LeaseOf);
         }
         catch
         {
@@ -271,7 +271,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>A file that is being written.</summary>
     /// <param name="rows">The bytes of rows since the previous file when this one was begun.</param>
     private sealed class Draft(
-        UInt128 id, long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf, int place, long rows)
+        UInt128 id, long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf, int place, long rows)
     {
         private volatile bool _isWhole;
         private volatile bool _isGivenUp;
@@ -280,7 +280,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
 
         public long Revision => revision;
 
-        public KeyIndexView View => view;
+        public KeyIndex Index => index;
 
         public Func<ReadOnlySpan<byte>, long> LeaseOf => leaseOf;
 

@@ -1,321 +1,85 @@
-using System.IO.Hashing;
 using System.Runtime.InteropServices;
 
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// Builds the key index from the whole history, or from a stored index and the rows after it. It collects each key once with its
-/// revisions, and sorts the keys at the end, which takes a fraction of the time of adding them to an index one by one.
+/// Builds the key index from the whole history, or from a stored index and the rows after it. It sorts as many rows as fit into
+/// <see cref="MaxBytes"/>, and merges them into the keys so far. It packs all that can be packed, so the result is no larger than
+/// the index of the member that wrote the rows.
 /// </summary>
-/// <remarks>
-/// Keys and revisions lie outside of the managed heap, so that their memory is returned at once. A "place" is the offset of a
-/// <see cref="LoadedKey"/> in <c>_keys</c>; the key's bytes follow it.
-/// </remarks>
-internal sealed unsafe class IndexLoader : IDisposable
+/// <param name="stored">An index from an earlier start. All added rows must be newer than its revision.</param>
+internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
 {
-    /// <summary>Smaller groups are sorted by comparing whole keys.</summary>
-    private const int FewKeys = 24;
+    private IKeyReader _earlier = (IKeyReader?)stored ?? new LoadedKeys([], []);
+    private RowSorter _rows = new();
 
-    /// <summary>
-    /// After this many divisions by the next eight bytes, a group of any size is sorted by comparing whole keys.
-    /// </summary>
-    private const int MaxSplits = 64;
+    /// <summary>The revision of the last compaction, finished or not. The index gets only what that keeps.</summary>
+    public long Compacted { get; init; } = -1;
 
-    /// <summary>The bits of a slot that have a place plus one. The others are those of the key's hash.</summary>
-    private const long PlaceBits = (1L << 40) - 1;
+    /// <summary>The limit of <see cref="Size"/>.</summary>
+    public long MaxBytes { get; init; } = long.MaxValue;
 
-    private const long FirstCapacity = 64 * 1024;
+    public int RunLength { get; init; } = PackedRunBuilder.MaxKeys;
 
-    private readonly long _seed = Random.Shared.NextInt64();
-    private readonly Stack<Revision> _reversed = [];
-    private readonly Comparison<long> _compare;
-    private byte* _keys;
-    private long _length;
-    private long _keysCapacity;
-    private int _count;
-    private LoadedRevision* _revisions;
-    private long _revisionsCapacity;
-    private int _revisionCount;
+    /// <summary>Receives the leases of keys, or 0 for none. The last call for a key counts; without one, it has none.</summary>
+    public Action<ReadOnlySpan<byte>, long>? SetLease { get; init; }
 
-    /// <summary>A hash table of the keys with linear probing; 0 is an empty slot.</summary>
-    private long* _slots;
-    private long _slotCount;
-
-    public IndexLoader() => _compare = (one, other) => KeyAt(one).SequenceCompareTo(KeyAt(other));
-
-    /// <summary>The bytes that hold the rows so far.</summary>
-    public long Size => _length + ((long)_revisionCount * sizeof(LoadedRevision)) + (_slotCount * sizeof(long));
+    /// <summary>The bytes that hold the rows since the last merge.</summary>
+    public long Size => _rows.Size;
 
     /// <summary>Adds a row. Rows must be added in the order of their revisions.</summary>
-    public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version)
+    public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version, long lease = 0)
     {
-        if (_count >= _slotCount * 3 / 4)
+        if (Size >= MaxBytes)
         {
-            Rehash();
+            _earlier = Merge();
+            _rows.Dispose();
+            _rows = new RowSorter();
         }
 
-        long* slot = FindSlot(key, out long hashBits);
-        int earlier = -1;
-        if (*slot == 0)
-        {
-            *slot = hashBits | (_length + 1);
-            _keys = (byte*)Reserve(_keys, ref _keysCapacity, _length + SizeOf(key.Length));
-            key.CopyTo(new Span<byte>(_keys + _length + sizeof(LoadedKey), key.Length));
-            _length += SizeOf(key.Length);
-            _count = checked(_count + 1);
-        }
-        else
-        {
-            earlier = checked(_revisionCount++);
-            _revisions = (LoadedRevision*)Reserve(_revisions, ref _revisionsCapacity, (earlier + 1L) * sizeof(LoadedRevision));
-            _revisions[earlier] = At(PlaceIn(*slot))->Newest;
-        }
-
-        int sub = revision.IsTombstone ? ~revision.Sub : revision.Sub;
-        *At(PlaceIn(*slot)) = new LoadedKey(new LoadedRevision(revision.Main, sub, earlier), created, version, key.Length);
+        _rows.Add(key, revision, created, version, lease);
     }
 
-    /// <param name="leastChanged">
-    /// The number of keys with histories from which on some are packed, as in <see cref="KeyIndex"/>.
-    /// </param>
-    /// <param name="runLength">The maximum number of keys in a packed run.</param>
-    /// <param name="stored">An index from an earlier start. All added rows must be newer than its revision.</param>
-    /// <param name="compacted">The revision of a compaction to apply to the stored index; -1 for none.</param>
-    /// <param name="leaseByKey">Receives the leases of stored keys, except for keys that it already has.</param>
-    public KeyIndex Build(int leastChanged = KeyIndex.LeastChanged, int runLength = PackedRunBuilder.MaxKeys,
-        StoredIndex? stored = null, long compacted = -1, Dictionary<byte[], long>? leaseByKey = null)
-    {
-        // The table is no longer needed, so its memory takes the order of the keys.
-        var order = new Span<long>(_slots, _count);
-        for (long place = 0, index = 0; place < _length; place += SizeOf(At(place)->Length))
-        {
-            _slots[index++] = place;
-        }
+    public KeyIndex Build() => Merge().ToIndex();
 
-        Sort(order, 0, 0);
-        var packed = new PackedRunBuilder(runLength);
-        var histories = new List<KeyHistory>();
-        int next = 0;
-        while (stored is not null && stored.MoveNext())
+    public void Dispose() => _rows.Dispose();
+
+    private LoadedKeys Merge()
+    {
+        _rows.Sort();
+        var packed = new PackedRunBuilder(RunLength);
+        Queue<KeyHistory> histories = [];
+        List<Revision> revisions = [];
+        for (bool hasEarlier = _earlier.MoveNext(), hasRow = _rows.MoveNext(); hasEarlier || hasRow;)
         {
-            for (; next < order.Length && KeyAt(order[next]).SequenceCompareTo(stored.Key) < 0; next++)
+            int order = hasEarlier && hasRow ? _earlier.Key.SequenceCompareTo(_rows.Key) : hasRow.CompareTo(hasEarlier);
+            revisions.Clear();
+            if (order == 0)
             {
-                Add(order[next], packed, histories);
+                _earlier.Read(revisions);
             }
 
-            long? newer = next < order.Length && KeyAt(order[next]).SequenceEqual(stored.Key) ? order[next++] : null;
-            Add(stored, newer, compacted, packed, histories);
-            if (leaseByKey is not null && stored.Lease != 0)
+            IKeyReader newest = order < 0 ? _earlier : _rows;
+            (long created, long version, long? lease) = newest.Read(revisions);
+            ReadOnlySpan<Revision> kept = Revision.KeptOf(CollectionsMarshal.AsSpan(revisions), Compacted);
+            if (PackedRunBuilder.CanPack(kept, created, version))
             {
-                leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>().TryAdd(stored.Key, stored.Lease);
+                packed.Add(newest.Key, kept, created, version);
             }
-        }
-
-        foreach (long place in order[next..])
-        {
-            Add(place, packed, histories);
-        }
-
-        return new KeyIndex(new PackedKeys([.. packed.Build()]), histories, leastChanged, runLength);
-    }
-
-    /// <summary>Adds a key that is not in the stored index.</summary>
-    private void Add(long place, PackedRunBuilder packed, List<KeyHistory> histories)
-    {
-        LoadedKey key = *At(place);
-        Revision newest = key.Newest.Revision;
-        if (key.Newest.Earlier < 0 && !newest.IsTombstone && PackedRunBuilder.CanPack(newest, key.Created, key.Version))
-        {
-            packed.Add(KeyAt(place), newest, key.Created, key.Version);
-            return;
-        }
-
-        var history = new KeyHistory(KeyAt(place).ToArray());
-        AddRevisions(history, key);
-        Add(history, packed, histories);
-    }
-
-    /// <summary>Adds a key of the stored index.</summary>
-    /// <param name="newer">The place of the same key if it has newer rows.</param>
-    private void Add(StoredIndex stored, long? newer, long compacted, PackedRunBuilder packed, List<KeyHistory> histories)
-    {
-        Revision first = stored.Revisions[0];
-        if (stored.Revisions.Count == 1 && newer is null && !first.IsTombstone
-            && PackedRunBuilder.CanPack(first, stored.Created, stored.Version))
-        {
-            packed.Add(stored.Key, first, stored.Created, stored.Version);
-            return;
-        }
-
-        var history = new KeyHistory(stored.Key.ToArray());
-        foreach (Revision revision in stored.Revisions)
-        {
-            history.Add(revision, stored.Created, stored.Version);
-        }
-
-        if (newer is { } place)
-        {
-            AddRevisions(history, *At(place));
-        }
-
-        if (history.Compact(compacted, []) is { } left)
-        {
-            Add(left, packed, histories);
-        }
-    }
-
-    private void AddRevisions(KeyHistory history, LoadedKey key)
-    {
-        _reversed.Push(key.Newest.Revision);
-        for (int earlier = key.Newest.Earlier; earlier >= 0; earlier = _revisions[earlier].Earlier)
-        {
-            _reversed.Push(_revisions[earlier].Revision);
-        }
-
-        while (_reversed.TryPop(out Revision revision))
-        {
-            history.Add(revision, key.Created, key.Version);
-        }
-    }
-
-    private static void Add(KeyHistory history, PackedRunBuilder packed, List<KeyHistory> histories)
-    {
-        Revision first = history.Oldest;
-        if (history.CanBePacked)
-        {
-            packed.Add(history.Key, first, history.Created, history.Version);
-        }
-        else if (history.IsLive && !first.IsTombstone && PackedRunBuilder.CanPack(first, first.Main, 1))
-        {
-            history.IsPacked = true;
-
-            // The run's revision is not used while the key has a history.
-            packed.Add(history, first, first.Main, 1);
-        }
-        else
-        {
-            histories.Add(history);
-        }
-    }
-
-    public void Dispose()
-    {
-        NativeMemory.Free(_keys);
-        NativeMemory.Free(_revisions);
-        NativeMemory.Free(_slots);
-        _keys = null;
-        _revisions = null;
-        _slots = null;
-    }
-
-    private static void* Reserve(void* memory, ref long capacity, long needed)
-    {
-        if (needed <= capacity)
-        {
-            return memory;
-        }
-
-        capacity = Math.Max(needed, Math.Max(capacity * 3 / 2, FirstCapacity));
-        return NativeMemory.Realloc(memory, (nuint)capacity);
-    }
-
-    private static long SizeOf(int keyLength) => sizeof(LoadedKey) + (long)keyLength;
-
-    private static long PlaceIn(long slot) => (slot & PlaceBits) - 1;
-
-    private LoadedKey* At(long place) => (LoadedKey*)(_keys + place);
-
-    private ReadOnlySpan<byte> KeyAt(long place) => new(At(place) + 1, At(place)->Length);
-
-    /// <summary>Returns the slot of a key, or the empty one where it belongs.</summary>
-    private long* FindSlot(ReadOnlySpan<byte> key, out long hashBits)
-    {
-        long hash = (long)XxHash3.HashToUInt64(key, _seed);
-        hashBits = hash & ~PlaceBits;
-        for (long index = hash; ; index++)
-        {
-            long* slot = _slots + (index & (_slotCount - 1));
-            if (*slot == 0 || ((*slot & ~PlaceBits) == hashBits && KeyAt(PlaceIn(*slot)).SequenceEqual(key)))
+            else
             {
-                return slot;
-            }
-        }
-    }
-
-    private void Rehash()
-    {
-        _slotCount = Math.Max(2 * _slotCount, 1024);
-        _slots = (long*)NativeMemory.Realloc(_slots, (nuint)(_slotCount * sizeof(long)));
-        NativeMemory.Clear(_slots, (nuint)(_slotCount * sizeof(long)));
-        for (long place = 0; place < _length; place += SizeOf(At(place)->Length))
-        {
-            long* slot = FindSlot(KeyAt(place), out long hashBits);
-            *slot = hashBits | (place + 1);
-        }
-    }
-
-    /// <summary>
-    /// Sorts keys that are equal up to a depth. It compares the next eight bytes as one number, and then sorts each group with
-    /// equal numbers by the eight bytes after them.
-    /// </summary>
-    private void Sort(Span<long> places, int depth, int splits)
-    {
-        if (places.Length < FewKeys || splits == MaxSplits)
-        {
-            places.Sort(_compare);
-            return;
-        }
-
-        depth = SkipCommon(places, depth);
-        ulong* memory = (ulong*)NativeMemory.Alloc((nuint)places.Length * sizeof(ulong));
-        var heads = new Span<ulong>(memory, places.Length);
-        try
-        {
-            for (int index = 0; index < places.Length; index++)
-            {
-                ReadOnlySpan<byte> key = KeyAt(places[index]);
-                heads[index] = SortedKeys.HeadOf(key[Math.Min(depth, key.Length)..]);
+                histories.Enqueue(KeyHistory.Of(newest.Key.ToArray(), kept, created, version));
             }
 
-            heads.Sort(places);
-            for (int index = 0, next; index < places.Length; index = next)
+            if (lease is { } id && (id != 0 || order == 0))
             {
-                for (next = index + 1; next < places.Length && heads[next] == heads[index]; next++)
-                {
-                }
-
-                // If all eight bytes are equal in all keys, some may end here while others continue with zero bytes. Only
-                // comparing whole keys can distinguish them.
-                Sort(places[index..next], depth + sizeof(ulong), next - index == places.Length ? MaxSplits : splits + 1);
+                SetLease?.Invoke(newest.Key, id);
             }
-        }
-        finally
-        {
-            NativeMemory.Free(memory);
-        }
-    }
 
-    /// <summary>Returns the number of bytes that all keys have in common, but at least the depth.</summary>
-    private int SkipCommon(Span<long> places, int depth)
-    {
-        ReadOnlySpan<byte> common = KeyAt(places[0]);
-        for (int index = 1; index < places.Length && common.Length > depth; index++)
-        {
-            common = common[..common.CommonPrefixLength(KeyAt(places[index]))];
+            hasEarlier = order <= 0 ? _earlier.MoveNext() : hasEarlier;
+            hasRow = order >= 0 ? _rows.MoveNext() : hasRow;
         }
 
-        return Math.Max(common.Length, depth);
+        return new LoadedKeys(new(packed.Build()), histories);
     }
-
-    /// <param name="Sub">The sub-revision; its bitwise complement for a deletion.</param>
-    /// <param name="Earlier">The index of the key's previous revision in <c>_revisions</c>; -1 if there is none.</param>
-    [StructLayout(LayoutKind.Sequential, Pack = 1)]
-    private readonly record struct LoadedRevision(long Main, int Sub, int Earlier)
-    {
-        public Revision Revision => new(Main, Sub < 0 ? ~Sub : Sub, Sub < 0);
-    }
-
-    /// <summary>A key with the numbers of its newest row, and its length in bytes.</summary>
-    [StructLayout(LayoutKind.Sequential, Pack = 1)]
-    private readonly record struct LoadedKey(LoadedRevision Newest, long Created, long Version, int Length);
 }

@@ -1,6 +1,6 @@
 namespace Quorate.Mvcc.Indexing;
 
-/// <summary>A key that was found in the index. It has either a history or a single revision in a packed run.</summary>
+/// <summary>A key that was found in the index. It has either a history or a place in a packed run.</summary>
 internal readonly struct KeyEntry
 {
     private readonly KeyHistory? _history;
@@ -23,15 +23,15 @@ internal readonly struct KeyEntry
 
     public int KeyLength => _history?.Key.Length ?? _run!.Keys.LengthAt(_index);
 
-    public bool IsLive => _history?.IsLive ?? true;
+    public bool IsLive => _history?.IsLive ?? _run!.TombstoneAt(_index) is null;
 
-    public Revision Newest => _history?.Newest ?? _run!.RevisionAt(_index);
+    public Revision Newest => _history?.Newest ?? _run!.TombstoneAt(_index) ?? _run.PutAt(_index);
 
     /// <inheritdoc cref="KeyHistory.Created"/>
-    public long Created => _history?.Created ?? _run!.CreatedAt(_index);
+    public long Created => _history?.Created ?? (IsLive ? _run!.CreatedAt(_index) : 0);
 
     /// <inheritdoc cref="KeyHistory.Version"/>
-    public long Version => _history?.Version ?? _run!.VersionAt(_index);
+    public long Version => _history?.Version ?? (IsLive ? _run!.VersionAt(_index) : 0);
 
     public static KeyEntry At((object Holder, int Index) place) =>
         place.Holder is KeyHistory history ? new KeyEntry(history) : new KeyEntry((PackedRun)place.Holder, place.Index);
@@ -44,59 +44,38 @@ internal readonly struct KeyEntry
             return _history.GenerationOf(put);
         }
 
-        return _run!.RevisionAt(_index) == put ? (_run.CreatedAt(_index), _run.VersionAt(_index)) : null;
+        return Newest == put ? (_run!.CreatedAt(_index), _run.VersionAt(_index)) : null;
     }
+
+    /// <summary>Whether a put is certain to be the key's newest revision at this moment, also in all later views.</summary>
+    public bool IsStillAt(Revision put) =>
+        GenerationOf(put) is not null && !(_history?.IsReplaced ?? (_run!.HistoryAt(_index) is not null || _run.IsReplaced));
 
     /// <summary>
     /// Finds the last revision at or before a main revision. Returns false if there is none, or if it is a deletion.
     /// </summary>
-    public bool TryGet(long at, out Revision revision)
-    {
-        if (_history is not null)
-        {
-            return _history.TryGet(at, out revision);
-        }
-
-        revision = _run!.RevisionAt(_index);
-        return revision.Main <= at;
-    }
+    public bool TryGet(long at, out Revision revision) => _history is not null
+        ? _history.TryGet(at, out revision) : _run!.TryGetBefore(_index, new Revision(at, int.MaxValue, false), out revision);
 
     /// <inheritdoc cref="KeyHistory.TryGetBefore"/>
-    public bool TryGetBefore(long main, int sub, out Revision revision)
+    public bool TryGetBefore(long main, int sub, out Revision revision) => _history is not null
+        ? _history.TryGetBefore(main, sub, out revision) : _run!.TryGetBefore(_index, new(main, sub, false), out revision);
+
+    /// <summary>Whether the key was deleted in a main revision, even if the same transaction put it again.</summary>
+    public bool IsDeletedIn(long main)
     {
-        if (_history is not null)
+        bool isPut = TryGet(main, out Revision last);
+        while (isPut && last.Main == main)
         {
-            return _history.TryGetBefore(main, sub, out revision);
+            isPut = TryGetBefore(main, last.Sub, out last);
         }
 
-        revision = _run!.RevisionAt(_index);
-        return revision.CompareTo(new Revision(main, sub, false)) < 0;
-    }
-
-    /// <inheritdoc cref="KeyHistory.IsDeletedIn"/>
-    public bool IsDeletedIn(long main) => _history?.IsDeletedIn(main) ?? false;
-
-    /// <inheritdoc cref="KeyHistory.KeptByCompaction"/>
-    public Revision? KeptByCompaction(long at)
-    {
-        if (_history is not null)
-        {
-            return _history.KeptByCompaction(at);
-        }
-
-        return TryGet(at, out Revision only) ? only : null;
+        return last.IsTombstone && last.Main == main;
     }
 
     /// <inheritdoc cref="KeyHistory.RevisionAt"/>
-    public Revision? RevisionAt(int position)
-    {
-        if (_history is not null)
-        {
-            return _history.RevisionAt(position);
-        }
-
-        return position == 0 ? _run!.RevisionAt(_index) : null;
-    }
+    public Revision? RevisionAt(int position) =>
+        _history is not null ? _history.RevisionAt(position) : _run!.RevisionAt(_index, position);
 
     public void CopyKey(Span<byte> target)
     {
@@ -116,17 +95,12 @@ internal readonly struct KeyEntry
     /// </param>
     public void CopyRevisions(long at, List<Revision> revisions, out long created, out long version)
     {
-        if (_history is not null)
+        revisions.EnsureCapacity(revisions.Count + (_history?.Count ?? 0));
+        for (int position = 0; RevisionAt(position) is { } revision && revision.Main <= at; position++)
         {
-            _history.CopyRevisions(at, revisions);
-            (created, version) = (_history.Created, _history.Version);
-            return;
+            revisions.Add(revision);
         }
 
-        (created, version) = (_run!.CreatedAt(_index), _run.VersionAt(_index));
-        if (_run.RevisionAt(_index) is var only && only.Main <= at)
-        {
-            revisions.Add(only);
-        }
+        (created, version) = (Created, Version);
     }
 }

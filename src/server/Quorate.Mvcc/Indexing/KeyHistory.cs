@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>A key and its revisions, oldest first. Compaction creates a new history instead of changing this one.</summary>
@@ -8,6 +10,9 @@ namespace Quorate.Mvcc.Indexing;
 /// </remarks>
 internal sealed class KeyHistory(byte[] key)
 {
+    /// <summary>In bytes: three objects, a share of the tree and of its copy, and places in <see cref="Tombstones"/>.</summary>
+    private const int BaseSize = 210;
+
     private Revision _first;
     private Revision[]? _later;
     private int _count;
@@ -22,8 +27,14 @@ internal sealed class KeyHistory(byte[] key)
 
     public byte[] Key => key;
 
-    /// <summary>Whether the key is also in a packed run. This history then replaces the revision there.</summary>
+    /// <summary>Whether the key is also in a packed run. This history then replaces the revisions there.</summary>
     public bool IsPacked { get; set; }
+
+    /// <summary>Whether that run has no tombstone for the key, and so counts it as live.</summary>
+    public bool IsCountedInRun { get; set; }
+
+    /// <summary>Whether the history was added to the <see cref="HistoryTree"/>. Only the writer may read it.</summary>
+    public bool IsInTree { get; set; }
 
     /// <summary>
     /// The create revision of the key's current generation, that is, since it was last created. Only the writer may read it.
@@ -32,6 +43,9 @@ internal sealed class KeyHistory(byte[] key)
 
     /// <summary>The version of the key in its current generation; 0 after a deletion. Only the writer may read it.</summary>
     public long Version => _version;
+
+    /// <summary>Set before the writer uses a successor. Later revisions are then missing here.</summary>
+    public bool IsReplaced { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public int Count => Volatile.Read(ref _count);
 
@@ -43,16 +57,27 @@ internal sealed class KeyHistory(byte[] key)
     public bool IsLive { get; private set; }
 
     /// <summary>
-    /// Helps to count the live keys. Packed runs (<see cref="PackedRun"/>) store keys compactly, and each of their keys counts
-    /// as live. A history corrects this: by 1 if its key is live but in no run, by -1 if it is in a run but deleted.
+    /// Helps to count the live keys. Packed runs count their own keys, and a history corrects this: by 1 if its key is live but
+    /// no run counts it, by -1 if a run counts it although it is deleted.
     /// </summary>
-    public int Surplus => (IsLive ? 1 : 0) - (IsPacked ? 1 : 0);
+    public int Surplus => (IsLive ? 1 : 0) - (IsCountedInRun ? 1 : 0);
 
-    /// <summary>
-    /// Whether a packed run can replace the history: it has no revision, or a single one that is not a deletion.
-    /// </summary>
-    public bool CanBePacked => _count == 0
-        || (_count == 1 && !_first.IsTombstone && PackedRunBuilder.CanPack(_first, Created, Version));
+    /// <summary>The bytes that the history takes once its key is deleted. Only the writer may read it.</summary>
+    public long Size =>
+        BaseSize + key.Length + ((long)Math.Max(_later?.Length ?? 0, IsLive ? _count : 0) * Unsafe.SizeOf<Revision>());
+
+    /// <summary>Creates a history with no spare room.</summary>
+    /// <param name="revisions">At least one.</param>
+    public static KeyHistory Of(byte[] key, ReadOnlySpan<Revision> revisions, long created, long version)
+    {
+        var history = new KeyHistory(key) { _later = revisions.Length > 1 ? new Revision[revisions.Length - 1] : null };
+        foreach (Revision revision in revisions)
+        {
+            history.Add(revision, created, version);
+        }
+
+        return history;
+    }
 
     public void Add(Revision revision, long created, long version)
     {
@@ -65,7 +90,8 @@ internal sealed class KeyHistory(byte[] key)
         {
             if (_later is null || count > _later.Length)
             {
-                var larger = new Revision[count < 4 ? count : count * 2];
+                // A deletion is never refused, so it takes only the one place that Size has set aside.
+                var larger = new Revision[count < 4 || revision.IsTombstone ? count : count + 4 + (count / 4)];
                 _later?.CopyTo(larger, 0);
                 Volatile.Write(ref _later, larger);
             }
@@ -122,81 +148,50 @@ internal sealed class KeyHistory(byte[] key)
         return index >= 0 && !revision.IsTombstone;
     }
 
-    /// <summary>Whether the key was deleted in a main revision, even if the same transaction put it again.</summary>
-    public bool IsDeletedIn(long main)
+    /// <summary>Returns the position of the first revision that <see cref="Revision.KeptOf"/> would keep.</summary>
+    public int FirstKept(long compacted)
     {
-        int index = LastNotAbove(main, out Revision[]? later);
-        while (index >= 0 && At(later, index) is { IsTombstone: false } put && put.Main == main)
-        {
-            index--;
-        }
-
-        return index >= 0 && At(later, index).Main == main;
-    }
-
-    /// <summary>Adds the revisions up to a main revision to a list, oldest first.</summary>
-    public void CopyRevisions(long at, List<Revision> revisions)
-    {
-        int last = LastNotAbove(at, out Revision[]? later);
-        for (int index = 0; index <= last; index++)
-        {
-            revisions.Add(At(later, index));
-        }
+        int last = LastNotAbove(compacted, out Revision[]? later);
+        return last < 0 || At(later, last).IsTombstone ? last + 1 : last;
     }
 
     /// <summary>
-    /// Returns the history after a compaction at a revision, and adds the removed revisions to a list. Kept are all revisions
-    /// above the given one, and the last one at or below it, unless that is an earlier deletion (spec 02 §1). Returns this
-    /// history if nothing is removed. Returns null if nothing is left and the key is in no packed run.
+    /// Returns the history after a compaction at a revision; this one if nothing is removed. Returns null if nothing is left and
+    /// the key is in no packed run.
     /// </summary>
-    public KeyHistory? Compact(long at, List<Revision> removed)
+    public KeyHistory? Compact(long at)
     {
-        int last = LastNotAbove(at, out Revision[]? later);
-        if (last < 0)
-        {
-            return this;
-        }
-
-        int first = IsKept(At(later, last), at) ? last : last + 1;
+        int first = FirstKept(at);
         if (first == 0)
         {
             return this;
         }
 
-        for (int index = 0; index < first; index++)
-        {
-            removed.Add(At(later, index));
-        }
-
         if (first == _count)
         {
-            return IsPacked ? new KeyHistory(key) { IsPacked = true } : null;
+            return IsPacked ? new(key) { IsPacked = true, IsCountedInRun = IsCountedInRun, IsInTree = IsInTree } : null;
         }
 
         // All revisions except the first are in the array.
         var compacted = new KeyHistory(key)
         {
-            _first = At(later, first),
+            _first = At(_later, first),
             _count = _count - first,
             _newestPut = _newestPut,
             _created = _created,
             _version = _version,
             IsLive = IsLive,
             IsPacked = IsPacked,
+            IsCountedInRun = IsCountedInRun,
+            IsInTree = IsInTree,
         };
-        compacted._later = compacted._count > 1 ? later![first..(_count - 1)] : null;
+        compacted._later = compacted._count > 1 ? _later![first..(_count - 1)] : null;
         return compacted;
     }
-
-    /// <summary>The one revision at or below a compaction's that the compaction keeps; null if it keeps none.</summary>
-    public Revision? KeptByCompaction(long at) =>
-        LastNotAbove(at, out Revision[]? later) is >= 0 and int last && IsKept(At(later, last), at) ? At(later, last) : null;
 
     /// <summary>Returns one of the revisions, counted from the oldest; null beyond the newest.</summary>
     public Revision? RevisionAt(int position) =>
         position < Volatile.Read(ref _count) ? At(Volatile.Read(ref _later), position) : null;
-
-    private static bool IsKept(Revision last, long at) => !last.IsTombstone || last.Main == at;
 
     private Revision At(Revision[]? later, int index) => index == 0 ? _first : later![index - 1];
 

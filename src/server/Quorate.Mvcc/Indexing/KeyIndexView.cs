@@ -1,8 +1,8 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// An immutable view of all keys: the packed runs, and the tree with the histories of new and deleted keys. Only the histories
-/// still grow, by later revisions, which readers ignore.
+/// An immutable view of all keys: the packed runs, and the tree of histories. Both still get later revisions of their keys, which
+/// readers ignore.
 /// </summary>
 /// <param name="since">The first revision to which the view applies.</param>
 internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long since)
@@ -16,8 +16,11 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
     /// <summary>What the index had replaced when it published this view.</summary>
     public IndexGarbage Garbage { get; init; }
 
+    /// <summary>The <see cref="KeyIndex.Bytes"/> at that time.</summary>
+    public long Bytes { get; init; }
+
     /// <summary>The number of keys that exist at the revision of the view.</summary>
-    public long Live => changed.Surplus + packed.Count;
+    public long Live => changed.Surplus + packed.Count - packed.DeletedCount;
 
     public KeyEntry? Find(ReadOnlySpan<byte> key)
     {
@@ -80,12 +83,11 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
     }
 
     /// <summary>
-    /// Returns the histories from a place on, for a compaction; keys without a history have nothing to compact. Those in the tree
-    /// come first, and then those of packed keys, so some are returned twice.
+    /// Returns the histories from a place on, for a compaction. Those in the tree come first, and then those of packed keys, so
+    /// some are returned twice.
     /// </summary>
     /// <remarks>
-    /// A walk may continue in a later view. It then misses no history with several revisions: those never leave the tree or their
-    /// run, until a compaction has shortened them.
+    /// A walk may continue in a later view. A history leaves the tree or its run only by being packed, which compacts it too.
     /// </remarks>
     public IEnumerable<(KeyHistory History, bool IsInRun)> Histories(byte[] from, bool isInRun)
     {
@@ -110,5 +112,5 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
 
     private long EntriesBelow(ReadOnlySpan<byte> key) => changed.SizeBelow(key) + packed.CountBelow(key);
 
-    private long LiveBelow(byte[] key, long at) => changed.SurplusBelow(key, at) + packed.CountBelow(key);
+    private long LiveBelow(byte[] key, long at) => changed.SurplusBelow(key, at) + packed.CountLiveBelow(key, at);
 }

@@ -116,7 +116,7 @@ internal sealed class KeyNode(bool isLeaf, long epoch)
         for (int index = 0; index < end; index++)
         {
             var history = (KeyHistory)node.Items[index]!;
-            surplus += (history.TryGet(at, out _) ? 1 : 0) - (history.IsPacked ? 1 : 0);
+            surplus += (history.TryGet(at, out _) ? 1 : 0) - (history.IsCountedInRun ? 1 : 0);
         }
 
         return surplus;

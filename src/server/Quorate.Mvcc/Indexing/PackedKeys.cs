@@ -6,23 +6,32 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 internal sealed class PackedKeys
 {
+    private const int RunsPerBlock = 64;
+
     private readonly PackedRun[] _runs;
     private readonly long[] _before;
 
+    /// <summary>
+    /// The number of tombstones that each run had when this list was made, as running totals within blocks. A deletion makes a
+    /// new list, and copies only its block.
+    /// </summary>
+    private readonly int[][] _deleted;
+
     public PackedKeys(PackedRun[] runs)
-        : this(runs, new long[runs.Length + 1])
+        : this(runs, new long[runs.Length + 1], new int[(runs.Length + RunsPerBlock - 1) / RunsPerBlock][], 0)
     {
         for (int index = 0; index < runs.Length; index++)
         {
             _before[index + 1] = _before[index] + runs[index].Count;
+            if (index % RunsPerBlock == 0)
+            {
+                DeletedCount += (_deleted[index / RunsPerBlock] = CountBlock(index / RunsPerBlock))[^1];
+            }
         }
     }
 
-    private PackedKeys(PackedRun[] runs, long[] before)
-    {
-        _runs = runs;
-        _before = before;
-    }
+    private PackedKeys(PackedRun[] runs, long[] before, int[][] deleted, long deletedCount) =>
+        (_runs, _before, _deleted, DeletedCount) = (runs, before, deleted, deletedCount);
 
     public static PackedKeys Empty { get; } = new([]);
 
@@ -31,8 +40,8 @@ internal sealed class PackedKeys
 
     public int RunCount => _runs.Length;
 
-    /// <summary>The number of packed keys that have a history. Only the writer may read it.</summary>
-    public long HistoryCount => _runs.Sum(run => (long)run.HistoryCount);
+    /// <summary>How many of the keys have a tombstone in their run.</summary>
+    public long DeletedCount { get; }
 
     public PackedRun this[int run] => _runs[run];
 
@@ -84,13 +93,49 @@ internal sealed class PackedKeys
         return _before[run] + _runs[run].Keys.LowerBound(key);
     }
 
+    /// <summary>Like <see cref="CountBelow"/>, without keys that have a tombstone. The revision must be the list's.</summary>
+    public long CountLiveBelow(ReadOnlySpan<byte> key, long at)
+    {
+        if (DeletedCount == 0)
+        {
+            return CountBelow(key);
+        }
+
+        int run = RunOf(key), index = _runs[run].Keys.LowerBound(key);
+        long deleted = _runs[run].CountDeleted(index, at) + _deleted[run / RunsPerBlock][run % RunsPerBlock];
+        foreach (int[] block in _deleted.AsSpan(0, run / RunsPerBlock))
+        {
+            deleted += block[^1];
+        }
+
+        return _before[run] + index - deleted;
+    }
+
+    /// <summary>Returns a list that includes the new tombstones of some runs in its counts. It shares the runs.</summary>
+    public PackedKeys Recount(List<int> runs)
+    {
+        int[][] deleted = [.. _deleted];
+        long count = DeletedCount;
+        foreach (int run in runs)
+        {
+            int block = run / RunsPerBlock;
+            if (deleted[block] == _deleted[block])
+            {
+                deleted[block] = CountBlock(block);
+                count += deleted[block][^1] - _deleted[block][^1];
+            }
+        }
+
+        return new PackedKeys(_runs, _before, deleted, count);
+    }
+
     /// <summary>
     /// Returns a copy in which other runs replace one run. If there were no runs, the copy has only the others.
     /// </summary>
     public PackedKeys With(int run, IReadOnlyList<PackedRun> others) =>
         new(_runs.Length == 0 ? [.. others] : [.. _runs.AsSpan(0, run), .. others, .. _runs.AsSpan(run + 1)]);
 
-    public PackedKeys Copy() => new([.. _runs], _before);
+    public PackedKeys Copy() => new([.. _runs], _before, _deleted, DeletedCount);
 
     /// <summary>Returns a run whose histories the writer may replace. The list must not be published yet.</summary>
     public PackedRun Own(int run, long epoch)
@@ -101,5 +146,16 @@ internal sealed class PackedKeys
         }
 
         return _runs[run];
+    }
+
+    private int[] CountBlock(int block)
+    {
+        int[] totals = new int[Math.Min(RunsPerBlock, _runs.Length - (block * RunsPerBlock)) + 1];
+        for (int index = 1; index < totals.Length; index++)
+        {
+            totals[index] = totals[index - 1] + _runs[(block * RunsPerBlock) + index - 1].DeletedCount;
+        }
+
+        return totals;
     }
 }

@@ -9,51 +9,86 @@ internal sealed class PackedRunBuilder(int length)
     /// <summary>The maximum number of keys in a run.</summary>
     public const int MaxKeys = 2048;
 
-    /// <summary>The maximum total size of the keys of a run, in bytes.</summary>
-    public const int MaxBytes = 1024 * 1024;
+    /// <summary>The size of keys and earlier revisions at which a run ends, in bytes. Packing copies whole runs.</summary>
+    public const int MaxBytes = 448 * 1024;
 
+    /// <summary>The most revisions with which a key is packed. Its next put has to copy them all into a history.</summary>
+    public const int MaxRevisions = 32;
+
+    private readonly Revision[] _copied = new Revision[MaxRevisions + 1];
     private readonly List<PackedRun> _runs = [];
-    private readonly List<int> _ends = [];
-    private readonly List<(Revision Revision, long Created, long Version)> _revisions = [];
+    private readonly List<ulong> _earlier = [];
+    private readonly List<ushort> _earlierEnds = new(length);
+    private readonly List<(int Index, Revision Tombstone)> _tombstones = [];
+    private readonly List<int> _ends = new(length);
+    private readonly List<(Revision Revision, long Created, long Version)> _revisions = new(length);
     private readonly List<(int Index, KeyHistory History)> _histories = [];
     private byte[] _keys = new byte[length * 32];
     private int _length;
     private long _lowest = long.MaxValue;
     private long _highest;
 
-    /// <summary>Whether the numbers are small enough to be packed. This is true in practice.</summary>
-    public static bool CanPack(Revision revision, long created, long version) =>
-        revision.Sub is >= 0 and <= ushort.MaxValue && version is >= 0 and <= uint.MaxValue && created >= 0
-        && revision.Main - created < uint.MaxValue / 2;
-
-    public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version) =>
-        key.CopyTo(Next(key.Length, revision, created, version));
-
-    /// <summary>Adds a live key with a history of several revisions, of which the first one is packed.</summary>
-    public void Add(KeyHistory history, Revision first, long created, long version)
+    /// <summary>Whether a run can hold the revisions of a key. In practice, that depends only on their number.</summary>
+    public static bool CanPack(ReadOnlySpan<Revision> revisions, long created, long version)
     {
-        Add(history.Key, first, created, version);
-        _histories.Add((_ends.Count - 1, history));
+        if (revisions.Length is 0 or > MaxRevisions)
+        {
+            return revisions.IsEmpty;
+        }
+
+        foreach (Revision revision in revisions.Length > 1 ? revisions : default)
+        {
+            if (!PackedRevision.Fits(revision))
+            {
+                return false;
+            }
+        }
+
+        return revisions switch
+        {
+            [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue }, { IsTombstone: true }] => true,
+            [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue } put] =>
+                version is >= 0 and <= uint.MaxValue && created >= 0 && put.Main - created < uint.MaxValue / 2,
+            _ => false,
+        };
     }
 
-    /// <summary>Adds keys of another run. Packs keys whose histories have only one revision left.</summary>
-    public void Add(PackedRun run, int from, int to)
+    /// <summary>Adds a key for which <see cref="CanPack"/> holds, unless it has no revisions.</summary>
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<Revision> revisions, long created, long version)
     {
-        for (int index = from; index < to; index++)
+        if (!revisions.IsEmpty)
         {
-            KeyHistory? history = run.HistoryAt(index);
-            if (history is { Count: 1, CanBePacked: true })
-            {
-                Add(history.Key, history.Newest, history.Created, history.Version);
-                continue;
-            }
+            key.CopyTo(Next(key.Length, revisions, created, version));
+        }
+    }
 
-            int size = run.Keys.LengthAt(index);
-            run.Keys.CopyTo(index, Next(size, run.RevisionAt(index), run.CreatedAt(index), run.VersionAt(index)));
-            if (history is not null)
-            {
-                _histories.Add((_ends.Count - 1, history));
-            }
+    /// <summary>Adds a key of another run, without the revisions that a compaction has removed.</summary>
+    public void Add(PackedRun run, int index, long compacted)
+    {
+        // A history has all revisions of its key. The run must only go on counting the key as live or as deleted.
+        KeyHistory? history = run.HistoryAt(index);
+        int count = 0;
+        foreach (ulong bits in history is null ? run.EarlierAt(index) : default)
+        {
+            _copied[count++] = PackedRevision.Decode(bits);
+        }
+
+        _copied[count++] = run.PutAt(index);
+        if (run.TombstoneAt(index) is { } tombstone)
+        {
+            _copied[count++] = tombstone;
+        }
+
+        ReadOnlySpan<Revision> kept = _copied.AsSpan(0, count);
+        kept = history is null && count > 1 ? Revision.KeptOf(kept, compacted) : kept;
+        if (!kept.IsEmpty)
+        {
+            run.Keys.CopyTo(index, Next(run.Keys.LengthAt(index), kept, run.CreatedAt(index), run.VersionAt(index)));
+        }
+
+        if (history is not null)
+        {
+            _histories.Add((_ends.Count - 1, history));
         }
     }
 
@@ -64,11 +99,18 @@ internal sealed class PackedRunBuilder(int length)
     }
 
     /// <summary>Starts a new run if necessary, and returns the space for the next key.</summary>
-    private Span<byte> Next(int size, Revision revision, long created, long version)
+    private Span<byte> Next(int size, ReadOnlySpan<Revision> revisions, long created, long version)
     {
+        bool isDeleted = revisions[^1].IsTombstone;
+        int put = revisions.Length - (isDeleted ? 2 : 1);
+        Revision revision = revisions[put];
+
+        // Nobody reads these two numbers of a deleted key, so it gets those that take no space.
+        (created, version) = isDeleted ? (revision.Main, 1) : (created, version);
+
         // The create revision is never above the main revision. It is 0 in a row that "etcdutl snapshot restore" has written.
         long lowest = Math.Min(_lowest, created), highest = Math.Max(_highest, revision.Main);
-        if (_ends.Count == length || _length + size > MaxBytes || highest - lowest > uint.MaxValue)
+        if (_ends.Count == length || _length + (_earlier.Count * sizeof(ulong)) >= MaxBytes || highest - lowest > uint.MaxValue)
         {
             EndRun();
             (lowest, highest) = (created, revision.Main);
@@ -84,6 +126,17 @@ internal sealed class PackedRunBuilder(int length)
         _length += size;
         _ends.Add(_length);
         _revisions.Add((revision, created, version));
+        foreach (Revision earlier in revisions[..put])
+        {
+            _earlier.Add(PackedRevision.Encode(earlier));
+        }
+
+        _earlierEnds.Add((ushort)_earlier.Count);
+        if (isDeleted)
+        {
+            _tombstones.Add((_ends.Count - 1, revisions[^1]));
+        }
+
         return room;
     }
 
@@ -101,7 +154,9 @@ internal sealed class PackedRunBuilder(int length)
             revisions[index] = ((uint)(revision.Main - _lowest), (ushort)revision.Sub, (uint)(created - _lowest), (uint)version);
         }
 
-        var run = new PackedRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _lowest, revisions);
+        var run = new PackedRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _lowest, revisions,
+            CollectionsMarshal.AsSpan(_earlier), CollectionsMarshal.AsSpan(_earlierEnds));
+        _tombstones.ForEach(each => run.SetTombstone(each.Index, each.Tombstone));
         foreach ((int index, KeyHistory history) in _histories)
         {
             run.SetHistory(index, history);
@@ -109,6 +164,9 @@ internal sealed class PackedRunBuilder(int length)
 
         _runs.Add(run);
         _histories.Clear();
+        _tombstones.Clear();
+        _earlier.Clear();
+        _earlierEnds.Clear();
         _ends.Clear();
         _revisions.Clear();
         _length = 0;

@@ -11,30 +11,25 @@ internal sealed class RecentHistories
     private const int MinSlots = 256;
     private const int MaxSlots = 64 * 1024;
 
-    private (KeyHistory? History, long Generation)[] _slots = new (KeyHistory?, long)[MinSlots];
-    private long _generation;
+    private KeyHistory?[] _slots = new KeyHistory?[MinSlots];
     private int _added;
 
     public KeyHistory? Find(ReadOnlySpan<byte> key) =>
-        _slots[SlotOf(key)] is ({ } history, long generation) && generation == _generation && key.SequenceEqual(history.Key)
-            ? history
-            : null;
+        _slots[SlotOf(key)] is { } history && key.SequenceEqual(history.Key) ? history : null;
 
     public KeyHistory Add(KeyHistory history)
     {
         if (_slots.Length < MaxSlots && ++_added > _slots.Length)
         {
-            _slots = new (KeyHistory?, long)[4 * _slots.Length];
+            _slots = new KeyHistory?[4 * _slots.Length];
         }
 
-        _slots[SlotOf(history.Key)] = (history, _generation);
+        _slots[SlotOf(history.Key)] = history;
         return history;
     }
 
     /// <summary>Forgets the history of a key, because the index replaces or drops it.</summary>
     public void Forget(ReadOnlySpan<byte> key) => _slots[SlotOf(key)] = default;
-
-    public void ForgetAll() => _generation++;
 
     private int SlotOf(ReadOnlySpan<byte> key) => (int)XxHash3.HashToUInt64(key) & (_slots.Length - 1);
 }

@@ -39,6 +39,9 @@ internal sealed class SortedKeys
     public long MemorySize =>
         _prefix.Length + _rests.Length + ((long)_ends.Length * sizeof(int)) + (_heads.Length * sizeof(ulong));
 
+    /// <summary>The sum of the lengths of all keys.</summary>
+    public long TotalLength => ((long)_prefix.Length * Count) + _rests.Length;
+
     public int Count => _ends.Length;
 
     /// <summary>Returns a copy of a key.</summary>

@@ -7,119 +7,72 @@ using Quorate.Storage.Files;
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// A key index that was loaded from a file (<see cref="StoredIndexFormat"/>) and whose checksums are right. Its keys are read in
-/// order, and only once.
+/// Reads a key index from a file (<see cref="StoredIndexFormat"/>) whose checksums are right. It holds one block at a time,
+/// because the whole file may be as large as the index that is built from it.
 /// </summary>
-internal sealed unsafe class StoredIndex : IDisposable
+internal sealed unsafe class StoredIndex : IKeyReader, IDisposable
 {
-    private const int ReadAtOnce = 1024 * 1024;
+    private readonly IFile _file;
 
-    private byte* _content;
-    private readonly long _length;
-    private long _position;
-    private long _blockEnd;
+    /// <summary>The offset of the next block in the file, and the checksum of all before it.</summary>
+    private (long Offset, uint Checksum) _next;
+
+    /// <summary>Outside the managed heap, where a damaged length could exhaust it.</summary>
+    private byte* _block;
+
+    private int _blockLength;
+    private int _position;
     private byte[] _key = new byte[256];
     private int _keyLength;
     private long _previousMain;
 
-    private StoredIndex(byte* content, long length, UInt128 id)
-    {
-        _content = content;
-        _length = length;
-        Id = id;
-        Revision = BinaryPrimitives.ReadInt64LittleEndian(At(32, sizeof(long)));
-        _position = _blockEnd = StoredIndexFormat.HeaderSize;
-    }
-
-    public UInt128 Id { get; }
+    private StoredIndex(IFile file) => _file = file;
 
     /// <summary>The revision at which the index was stored.</summary>
-    public long Revision { get; }
+    public long Revision { get; private set; }
 
-    public long Length => _length;
+    public long Length { get; private set; }
 
-    /// <summary>The current key.</summary>
     public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
 
-    /// <summary>The revisions of the current key, oldest first. There is at least one.</summary>
-    public List<Revision> Revisions { get; } = [];
+    private Span<byte> Block => new(_block, _blockLength);
 
-    /// <summary>The create revision of the newest revision; 0 for a tombstone. The same goes for the version.</summary>
-    public long Created { get; private set; }
-
-    public long Version { get; private set; }
-
-    public long Lease { get; private set; }
-
-    /// <summary>Loads a file. Returns null if it does not exist, has another id, or is damaged.</summary>
+    /// <summary>Opens and checks a file. Returns null if it does not exist, has another id, or is damaged.</summary>
     public static StoredIndex? TryRead(IFileSystem files, string path, UInt128 id)
     {
-        if (!files.FileExists(path))
-        {
-            return null;
-        }
-
-        byte* content = null;
+        StoredIndex? index = null;
         try
         {
-            using IFile file = files.Open(path, OpenMode.Read);
-            long length = file.Length;
-            Span<byte> header = stackalloc byte[StoredIndexFormat.HeaderSize];
-            if (length < StoredIndexFormat.HeaderSize + StoredIndexFormat.EndSize || file.Read(0, header) < header.Length
-                || BinaryPrimitives.ReadUInt128LittleEndian(header[16..]) != id)
+            index = files.FileExists(path) ? new StoredIndex(files.Open(path, OpenMode.Read)) : null;
+            if (index?.TryReadHeader(id) == true)
             {
-                return null;
-            }
-
-            content = (byte*)NativeMemory.Alloc((nuint)length);
-            for (long offset = 0, count; offset < length; offset += count)
-            {
-                count = file.Read(offset, new Span<byte>(content + offset, (int)Math.Min(ReadAtOnce, length - offset)));
-                if (count == 0)
+                (long, uint) first = index._next;
+                while (index.ReadBlock())
                 {
-                    return null;
                 }
-            }
 
-            if (!IsWhole(content, length))
-            {
-                return null;
+                (index._next, index._blockLength) = (first, 0);
+                return index;
             }
-
-            var index = new StoredIndex(content, length, id);
-            content = null;
-            return index;
         }
-        catch (IOException)
+        catch (Exception error) when (error is IOException or StorageException)
         {
             // The start can do without the file. It only takes longer.
-            return null;
         }
-        finally
-        {
-            NativeMemory.Free(content);
-        }
+
+        index?.Dispose();
+        return null;
     }
 
-    /// <summary>Moves to the next key. Returns false at the end.</summary>
     public bool MoveNext()
     {
-        if (_position == _blockEnd)
+        if (_position == _blockLength && !ReadBlock())
         {
-            int length = BinaryPrimitives.ReadInt32LittleEndian(At(_position, sizeof(int)));
-            if (length == 0)
-            {
-                return false;
-            }
-
-            _position += StoredIndexFormat.FrameSize;
-            _blockEnd = _position + length;
-            _keyLength = 0;
-            _previousMain = 0;
+            return false;
         }
 
         int shared = (int)Number(), rest = (int)Number();
-        if (shared > _keyLength || shared < 0)
+        if ((uint)shared > _keyLength || (uint)rest > _blockLength - _position)
         {
             throw Malformed();
         }
@@ -130,87 +83,87 @@ internal sealed unsafe class StoredIndex : IDisposable
             Array.Resize(ref _key, _keyLength * 2);
         }
 
-        At(_position, rest).CopyTo(_key.AsSpan(shared));
+        Block.Slice(_position, rest).CopyTo(_key.AsSpan(shared));
         _position += rest;
+        return true;
+    }
+
+    public (long Created, long Version, long? Lease) Read(List<Revision> revisions)
+    {
         ulong head = Number();
-        Revisions.Clear();
-        for (ulong left = head / 2; left > 0; left--)
+        int count = head >= 2 && head <= (ulong)_blockLength ? (int)(head / 2) : throw Malformed();
+        revisions.Capacity = Math.Max(revisions.Capacity, revisions.Count + count);
+        for (; count > 0; count--)
         {
             _previousMain += StoredIndexFormat.UnZigZag(Number());
             ulong sub = Number();
-            Revisions.Add(new Revision(_previousMain, (int)(sub / 2), (sub & 1) != 0));
+            revisions.Add(new Revision(_previousMain, (int)(sub / 2), (sub & 1) != 0));
         }
 
-        if (Revisions.Count == 0)
-        {
-            throw Malformed();
-        }
-
-        (Created, Version) = Revisions[^1].IsTombstone
+        (long created, long version) = revisions[^1].IsTombstone
             ? (0, 0)
             : (_previousMain - StoredIndexFormat.UnZigZag(Number()), (long)Number());
-        Lease = (head & 1) != 0 ? (long)Number() : 0;
-        return true;
+        return (created, version, (head & 1) != 0 ? (long)Number() : 0);
     }
 
     public void Dispose()
     {
-        NativeMemory.Free(_content);
-        _content = null;
+        NativeMemory.Free(_block);
+        _block = null;
+        _file.Dispose();
     }
 
-    private static bool IsWhole(byte* content, long length)
+    private bool TryReadHeader(UInt128 id)
     {
         Span<byte> header = stackalloc byte[StoredIndexFormat.HeaderSize];
-        new ReadOnlySpan<byte>(content, header.Length).CopyTo(header);
+        ReadExactly(header);
         uint expected = BinaryPrimitives.ReadUInt32LittleEndian(header[StoredIndexFormat.HeaderChecksum..]);
         header.Slice(StoredIndexFormat.HeaderChecksum, sizeof(uint)).Clear();
-        uint checksum = Crc32C.Update(0, header);
-        if (BinaryPrimitives.ReadUInt64LittleEndian(header) != StoredIndexFormat.Magic
-            || BinaryPrimitives.ReadUInt32LittleEndian(header[8..]) != StoredIndexFormat.Version || checksum != expected)
-        {
-            return false;
-        }
-
-        long position = StoredIndexFormat.HeaderSize;
-        while (length - position >= StoredIndexFormat.EndSize)
-        {
-            uint block = *(uint*)(content + position);
-            expected = *(uint*)(content + position + 4);
-            position += StoredIndexFormat.FrameSize;
-            uint size = block == 0 ? StoredIndexFormat.EndSize - StoredIndexFormat.FrameSize : block;
-            if (size > length - position || size > int.MaxValue)
-            {
-                return false;
-            }
-
-            checksum = Crc32C.Update(checksum, new ReadOnlySpan<byte>(content + position, (int)size));
-            position += size;
-            if (checksum != expected || block == 0)
-            {
-                return checksum == expected && position == length;
-            }
-        }
-
-        return false;
+        _next.Checksum = Crc32C.Update(0, header);
+        (Revision, Length) = (BinaryPrimitives.ReadInt64LittleEndian(header[32..]), _file.Length);
+        return _next.Checksum == expected && BinaryPrimitives.ReadUInt64LittleEndian(header) == StoredIndexFormat.Magic
+            && BinaryPrimitives.ReadUInt32LittleEndian(header[8..]) == StoredIndexFormat.Version
+            && BinaryPrimitives.ReadUInt128LittleEndian(header[16..]) == id;
     }
 
-    private ReadOnlySpan<byte> At(long position, int length) => length >= 0 && length <= _length - position
-        ? new ReadOnlySpan<byte>(_content + position, length)
-        : throw Malformed();
-
-    private ulong Number()
+    /// <summary>Reads and checks the next block. Returns false if it is the one that ends the file.</summary>
+    private bool ReadBlock()
     {
-        var bytes = new ReadOnlySpan<byte>(_content + _position, (int)Math.Max(_blockEnd - _position, 0));
-        int length = 0;
-        if (!Varint.TryRead(bytes, ref length, out ulong value))
+        Span<byte> frame = stackalloc byte[StoredIndexFormat.FrameSize];
+        ReadExactly(frame);
+        int length = BinaryPrimitives.ReadInt32LittleEndian(frame);
+        if (length < 0 || length > Length - _next.Offset)
         {
             throw Malformed();
         }
 
-        _position += length;
-        return value;
+        _blockLength = length == 0 ? StoredIndexFormat.EndSize - StoredIndexFormat.FrameSize : length;
+        _block = (byte*)NativeMemory.Realloc(_block, (nuint)_blockLength);
+        (_position, _keyLength, _previousMain) = (0, 0, 0);
+        ReadExactly(Block);
+        _next.Checksum = Crc32C.Update(_next.Checksum, Block);
+        return _next.Checksum == BinaryPrimitives.ReadUInt32LittleEndian(frame[4..]) && (length > 0 || _next.Offset == Length)
+            ? length > 0 : throw Malformed();
     }
 
-    private static StorageException Malformed() => new("the stored index of keys is malformed although its checksums are right");
+    private void ReadExactly(Span<byte> bytes)
+    {
+        try
+        {
+            for (int count; !bytes.IsEmpty; bytes = bytes[count..])
+            {
+                count = _file.Read(_next.Offset, bytes);
+                _next.Offset += count > 0 ? count : throw Malformed();
+            }
+        }
+        catch (IOException error)
+        {
+            // After this kind of exception, the member starts again without the file.
+            throw new StorageException($"the stored index of keys cannot be read: {error.Message}");
+        }
+    }
+
+    private ulong Number() => Varint.TryRead(Block, ref _position, out ulong value) ? value : throw Malformed();
+
+    private static StorageException Malformed() => new("the stored index of keys is malformed");
 }

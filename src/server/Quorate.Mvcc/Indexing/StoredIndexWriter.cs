@@ -7,7 +7,7 @@ namespace Quorate.Mvcc.Indexing;
 /// <summary>
 /// Writes the key index to a file, in steps, while keys change. The file has all revisions up to the one at which the writer was
 /// created. For a key that changes in the meantime, it may have the create revision, version and lease of a later revision, and
-/// revisions that a compaction has already removed. <see cref="Backing.StoredIndexFiles"/> explains why this does no harm.
+/// it may or may not have revisions that a compaction removes. <see cref="Backing.StoredIndexFiles"/> explains why that is safe.
 /// </summary>
 internal sealed class StoredIndexWriter : IDisposable
 {
@@ -30,12 +30,12 @@ internal sealed class StoredIndexWriter : IDisposable
     private uint _checksum;
 
     /// <param name="file">An empty file. The writer disposes it.</param>
-    public StoredIndexWriter(IFile file, UInt128 id, long revision, KeyIndexView view, Func<ReadOnlySpan<byte>, long> leaseOf)
+    public StoredIndexWriter(IFile file, UInt128 id, long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf)
     {
         _file = file;
         _revision = revision;
         _leaseOf = leaseOf;
-        _entries = view.Range([], null).GetEnumerator();
+        _entries = index.Walk([], null).GetEnumerator();
         Span<byte> header = stackalloc byte[StoredIndexFormat.HeaderSize];
         header.Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(header, StoredIndexFormat.Magic);

@@ -7,7 +7,7 @@ namespace Quorate.Mvcc.Leasing;
 internal sealed class LeaseOwners
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, Owner> _byLease = [];
+    private readonly ShardedTable<long, Owner> _byLease = new();
     private readonly Dictionary<string, Owner> _byName = [];
 
     public int CountOf(string user)
@@ -41,7 +41,7 @@ internal sealed class LeaseOwners
                 _byName[user] = owner = new Owner(user);
             }
 
-            _byLease[lease] = owner;
+            _byLease.Set(lease, owner);
             owner.Leases++;
         }
     }
@@ -58,17 +58,8 @@ internal sealed class LeaseOwners
     }
 
     /// <summary>Forgets the leases that no longer exist after a snapshot has replaced the database.</summary>
-    public void KeepOnly(Func<long, bool> exists)
-    {
-        // A dictionary allows removals during an enumeration.
-        foreach (KeyValuePair<long, Owner> lease in _byLease)
-        {
-            if (!exists(lease.Key))
-            {
-                Remove(lease.Key);
-            }
-        }
-    }
+    public void KeepOnly(Func<long, bool> exists) =>
+        _byLease.All.Select(each => each.Key).Where(lease => !exists(lease)).ToList().ForEach(Remove);
 
     private sealed class Owner(string name)
     {

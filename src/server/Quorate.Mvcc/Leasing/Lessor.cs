@@ -16,18 +16,21 @@ public sealed class Lessor : IKeyLeases
     /// <summary>The maximum time to live in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;
 
+    /// <summary>In bytes: a lease with its list, and its places in the tables and in the queue that a leader has.</summary>
+    private const int LeaseSize = 250;
+
     private const int ManyLeases = 1000;
     private const int MaxExpiriesInSecond = 750;
 
     private static readonly TimeSpan s_second = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, LeaseState> _leases = [];
-    private readonly Dictionary<byte[], long> _leaseByKey = new(ByteOrder.Instance);
+    private readonly ShardedTable<long, LeaseState> _leases = new();
     private readonly PriorityQueue<long, TimeSpan> _expiries = new();
     private readonly TimeProvider _time;
     private readonly long _start;
     private Backend _backend;
+    private LeasedKeys _keys = new();
 
     /// <summary>The number of keys with leases. It changes under the lock, and LeaseOf also reads it without the lock.</summary>
     private int _keyCount;
@@ -52,6 +55,12 @@ public sealed class Lessor : IKeyLeases
 
     /// <summary>The callers of the grants that this member has served. The log has only their users.</summary>
     internal LeaseOwners Grantees { get; } = new();
+
+    /// <summary>The memory that the leases and their copies of keys need. It takes no lock.</summary>
+    internal long Bytes => ((long)_leases.Count * LeaseSize) + _keys.Bytes;
+
+    /// <summary>Whether a key was attached to a lease that does not exist, since the leases were last read.</summary>
+    internal bool HasIgnoredKey { get; private set; }
 
     public int Count
     {
@@ -92,7 +101,7 @@ public sealed class Lessor : IKeyLeases
             }
 
             var lease = new LeaseState(id, Math.Max(ttl, MinTtl));
-            _leases[id] = lease;
+            _leases.Set(id, lease);
             if (_isPrimary)
             {
                 lease.Expiry = Now + TimeSpan.FromSeconds(lease.Ttl);
@@ -118,7 +127,9 @@ public sealed class Lessor : IKeyLeases
             ForgetRevoked();
             Owners.Remove(id);
             Grantees.Remove(id);
-            byte[][] keys = [.. lease.Keys.Order(ByteOrder.Instance)];
+            List<byte[]> keys = lease.Keys ?? [];
+            lease.Keys = null;
+            keys.Sort(ByteOrder.Instance);
             return keys;
         }
     }
@@ -143,7 +154,7 @@ public sealed class Lessor : IKeyLeases
 
         lock (_lock)
         {
-            return _leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out long lease) ? lease : 0;
+            return _keys.LeaseOf(key);
         }
     }
 
@@ -151,18 +162,8 @@ public sealed class Lessor : IKeyLeases
     {
         lock (_lock)
         {
-            if (_leaseByKey.Remove(key, out long old) && _leases.TryGetValue(old, out LeaseState? before))
-            {
-                before.Keys.Remove(key);
-            }
-
-            if (lease != 0 && _leases.TryGetValue(lease, out LeaseState? after))
-            {
-                after.Keys.Add(key);
-                _leaseByKey[key] = lease;
-            }
-
-            Volatile.Write(ref _keyCount, _leaseByKey.Count);
+            Move(key, lease);
+            Volatile.Write(ref _keyCount, _keys.Count);
         }
     }
 
@@ -213,7 +214,7 @@ public sealed class Lessor : IKeyLeases
             long remaining = lease.Expiry == TimeSpan.MaxValue
                 ? long.MaxValue
                 : (long)(lease.Expiry - Now).TotalSeconds;
-            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? [.. lease.Keys] : []);
+            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? [.. lease.Keys ?? []] : []);
         }
     }
 
@@ -232,7 +233,7 @@ public sealed class Lessor : IKeyLeases
     {
         lock (_lock)
         {
-            return _leases.TryGetValue(id, out LeaseState? lease) ? lease.Keys.Count : 0;
+            return _leases.TryGetValue(id, out LeaseState? lease) ? lease.Keys?.Count ?? 0 : 0;
         }
     }
 
@@ -253,7 +254,7 @@ public sealed class Lessor : IKeyLeases
     {
         lock (_lock)
         {
-            return [.. _leaseByKey];
+            return [.. _keys.All];
         }
     }
 
@@ -297,6 +298,7 @@ public sealed class Lessor : IKeyLeases
             }
 
             _expiries.Clear();
+            _expiries.EnsureCapacity(leases.Length);
             _expiries.EnqueueRange(leases.Select(lease => (lease.Id, lease.Expiry)));
         }
     }
@@ -308,6 +310,7 @@ public sealed class Lessor : IKeyLeases
         {
             _isPrimary = false;
             _expiries.Clear();
+            _expiries.TrimExcess();
             foreach (LeaseState lease in _leases.Values)
             {
                 lease.Expiry = TimeSpan.MaxValue;
@@ -402,21 +405,30 @@ public sealed class Lessor : IKeyLeases
         lock (_lock)
         {
             _leases.Clear();
-            _leaseByKey.Clear();
+            (_keys, HasIgnoredKey) = (new LeasedKeys(), false);
             _expiries.Clear();
             Load();
             Owners.KeepOnly(_leases.ContainsKey);
             Grantees.KeepOnly(_leases.ContainsKey);
             foreach ((byte[] key, long id) in leaseByKey)
             {
-                if (_leases.TryGetValue(id, out LeaseState? lease))
-                {
-                    lease.Keys.Add(key);
-                    _leaseByKey[key] = id;
-                }
+                Move(key, id);
             }
 
-            Volatile.Write(ref _keyCount, _leaseByKey.Count);
+            Volatile.Write(ref _keyCount, _keys.Count);
+        }
+    }
+
+    private void Move(byte[] key, long id)
+    {
+        _keys.Remove(key);
+        if (id != 0 && _leases.TryGetValue(id, out LeaseState? lease))
+        {
+            _keys.Add(key, lease);
+        }
+        else
+        {
+            HasIgnoredKey |= id != 0;
         }
     }
 
@@ -452,10 +464,10 @@ public sealed class Lessor : IKeyLeases
 
     private void Load()
     {
-        foreach ((_, byte[] value) in _backend.ReadAll(Buckets.Lease))
+        foreach ((_, byte[] value) in _backend.Read(Buckets.Lease))
         {
             Protocol.Leases.Lease stored = Protocol.Leases.Lease.Parser.ParseFrom(value);
-            _leases[stored.ID] = new LeaseState(stored.ID, Math.Max(stored.TTL, MinTtl)) { RemainingTtl = stored.RemainingTTL };
+            _leases.Set(stored.ID, new(stored.ID, Math.Max(stored.TTL, MinTtl)) { RemainingTtl = stored.RemainingTTL });
         }
     }
 
@@ -467,19 +479,4 @@ public sealed class Lessor : IKeyLeases
                 TTL = lease.Ttl,
                 RemainingTTL = StoresCheckpoints ? lease.RemainingTtl : 0,
             }.ToByteArray());
-
-    private sealed class LeaseState(long id, long ttl)
-    {
-        public long Id => id;
-
-        public long Ttl => ttl;
-
-        /// <summary>The remaining seconds at the last checkpoint; 0 if there was none.</summary>
-        public long RemainingTtl { get; set; }
-
-        /// <summary>The expiry on this member's monotonic clock; the maximum value if this member is not the leader.</summary>
-        public TimeSpan Expiry { get; set; } = TimeSpan.MaxValue;
-
-        public HashSet<byte[]> Keys { get; } = new(ByteOrder.Instance);
-    }
 }

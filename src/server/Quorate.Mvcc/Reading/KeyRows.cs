@@ -19,10 +19,9 @@ internal static class KeyRows
 
     private const int BufferSize = 8192;
 
-    /// <param name="revisions">The revision of each key at <paramref name="position"/>.</param>
+    /// <param name="revisions">The revision of each key that is read.</param>
     /// <param name="allocated">The size of the buffers that the rows refer to, in bytes.</param>
-    public static Row[] Build(OpenRead read, ReadPosition position, ReadOnlySpan<KeyEntry> keys, ReadOnlySpan<Revision> revisions,
-        out int allocated)
+    public static Row[] Build(OpenRead read, ReadOnlySpan<KeyEntry> keys, ReadOnlySpan<Revision> revisions, out int allocated)
     {
         var rows = new Row[revisions.Length];
         List<Revision>? changed = null;
@@ -34,7 +33,7 @@ internal static class KeyRows
             Revision put = revisions[index];
             ReadOnlySpan<byte> key = CopyKey(keys[index], space);
             if (key.IsEmpty || keys[index].GenerationOf(put) is not (long created, long version)
-                || read.Leases?.Find(key, put, position) is not { } lease)
+                || read.Leases?.Find(key, keys[index], put) is not { } lease)
             {
                 (changed ??= []).Add(put);
                 continue;

@@ -41,6 +41,9 @@ internal sealed class OldStates(Func<StateView> beginRead)
     /// <summary>The highest <see cref="StateHold.Age"/> at the last check.</summary>
     public TimeSpan Oldest { get; private set; }
 
+    /// <summary>The bytes of memory that old states kept after the last check.</summary>
+    public long MemorySize { get; private set; }
+
     /// <summary>Takes over a read transaction.</summary>
     public HeldDatabase Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
     {
@@ -70,6 +73,31 @@ internal sealed class OldStates(Func<StateView> beginRead)
         lock (_gate)
         {
             _holds.Remove(hold);
+        }
+    }
+
+    /// <summary>Whether old views of the index exceed the limit. The next check then renews or ends their holds.</summary>
+    public bool KeepTooMuchOf(KeyIndexView newest) => Holds() is [_, ..] holds
+        && IndexGarbage.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(), newest) > MemoryLimit();
+
+    /// <summary>Ends all holds of the key index, because the index of a snapshot needs its memory.</summary>
+    public void EndReadsOfIndex()
+    {
+        const string Reason = "a received snapshot needs the memory of the old keys";
+        foreach (StateHold hold in Holds())
+        {
+            if (hold.Memory?.Index is not null && hold.Fail(ErrorOf(hold, $"etcdserver: {Reason}")))
+            {
+                Ended?.Invoke(hold, Reason);
+            }
+        }
+    }
+
+    private StateHold[] Holds()
+    {
+        lock (_gate)
+        {
+            return [.. _holds];
         }
     }
 
@@ -103,7 +131,7 @@ internal sealed class OldStates(Func<StateView> beginRead)
 
         if (holds.Count == 0)
         {
-            Oldest = TimeSpan.Zero;
+            (Oldest, MemorySize) = (TimeSpan.Zero, 0);
             return;
         }
 
@@ -121,6 +149,7 @@ internal sealed class OldStates(Func<StateView> beginRead)
             List<StateHold> old = holds.FindAll(hold => hold.Age > TimeSpan.Zero);
             Enforce(old.FindAll(hold => hold.Memory is not null), left => MemoryOf(left, newest), MemoryLimit, "memory");
             Enforce(old.FindAll(hold => hold.HasOldPages(newest)), left => PagesOf(left, newest), PageLimit, "the database");
+            MemorySize = MemoryOf(old, newest);
         }
         catch (Exception error) when (error is EtcdException or Storage.StorageException)
         {

@@ -120,7 +120,7 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
         _loaded = chunk;
         KeyEntry[]? keys = TryReserveRebuild(chunk) ? new KeyEntry[chunk.Count] : null;
         Revision[] revisions = chunk.RevisionsIn(Index, keys);
-        Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, chunk.Position, keys, revisions, out _);
+        Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, keys, revisions, out _);
 
         // The client has been told the size. Index and rows disagree only if a damaged database has lost the lease of a key.
         return chunk.Rows = chunk.BuiltBytes == 0 || RowSet.SizeOf(rows, keysOnly: true) == chunk.Size

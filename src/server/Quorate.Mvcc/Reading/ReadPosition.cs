@@ -13,9 +13,6 @@ internal readonly record struct ReadPosition(long Main, int Changes = int.MaxVal
     /// <summary>The highest revision at which a compaction keeps all rows of this moment.</summary>
     public long MaxCompaction => IsWholeRevision ? Main : Main - 1;
 
-    /// <summary>Whether all changes of a revision are visible at this moment.</summary>
-    public bool Includes(long revision) => revision < Main || (revision == Main && IsWholeRevision);
-
     /// <summary>Finds the revision that a key has at this moment. Returns false if the key does not exist then.</summary>
     public bool TryGet(in KeyEntry key, out Revision revision)
     {

@@ -59,7 +59,7 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
 
         read.Charge(ChunkSize + (firstKey?.Length ?? revisions.Length * Unsafe.SizeOf<Revision>()));
         int built = 0;
-        Row[] rows = keysOnly ? KeyRows.Build(read, position, keys, revisions, out built) : read.Fetch(revisions);
+        Row[] rows = keysOnly ? KeyRows.Build(read, keys, revisions, out built) : read.Fetch(revisions);
         var chunk = new RowChunk
         {
             Count = rows.Length,

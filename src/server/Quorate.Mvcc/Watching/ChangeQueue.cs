@@ -17,7 +17,7 @@ internal sealed class ChangeQueue
 
     public void Enqueue(long revision, IReadOnlyList<Change> changes)
     {
-        long bytes = ChangeSize + ((changes as ChangeList)?.SizeOfPuts(ChangeSize) ?? 0) + ((long)IntPtr.Size * changes.Count);
+        long bytes = ChangeSize + ((changes as ChangeList)?.SizeWith(ChangeSize) ?? 0);
         Interlocked.Add(ref _bytes, bytes);
         _items.Enqueue(new Item(revision, changes, bytes, Environment.TickCount64));
     }

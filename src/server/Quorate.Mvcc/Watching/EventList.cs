@@ -1,4 +1,5 @@
 using System.Collections;
+using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -10,6 +11,7 @@ namespace Quorate.Mvcc.Watching;
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
     private const int MostOwn = 1024;
+    private const int MostOwnBytes = 1 << 20;
 
     private WatchEvent?[] _own = new WatchEvent[1];
     private int _ownCount;
@@ -36,9 +38,10 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     }
 
     /// <param name="pages">The same variable for all lists that are filled together. It is set when one needs pages.</param>
-    public void Append(WatchEvent change, ref EventPages? pages)
+    /// <param name="keys">As for <see cref="EventPages.Add"/>.</param>
+    public void Append(WatchEvent change, ref EventPages? pages, KeyIndexView? keys = null)
     {
-        if (Count < MostOwn)
+        if (Count == _ownCount && Count < MostOwn && (Bytes < MostOwnBytes || !change.Change.IsDelete))
         {
             AppendOwn(change);
             return;
@@ -46,7 +49,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
         pages ??= new EventPages();
         pages.Bytes += _pages is null ? Bytes : 0;
-        AppendPaged(change, pages, pages.Add(change));
+        AppendPaged(change, pages, pages.Add(change, keys));
     }
 
     /// <summary>Returns the events that a watcher wants and has not received yet; null if there are none.</summary>

@@ -1,15 +1,18 @@
+using Quorate.Mvcc.Indexing;
+
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Holds the events of long lists once, however many watched ranges they belong to. It has pages instead of one large array. A
-/// large deletion takes only references to its keys, which the index has anyway, and its events are made as they are read.
+/// Holds the events of long lists once, however many watched ranges they belong to. A large deletion only refers to its keys,
+/// which the index has anyway, and its events are made as they are read.
 /// </summary>
 internal sealed class EventPages : SharedEvents
 {
-    private const int PageSize = 1024;
+    /// <summary>Each is an event or a list of <see cref="Tombstones"/>.</summary>
+    private readonly List<object> _pages = [];
 
-    /// <summary>An item is an event, or the key of a deletion at the revision of the page's first event.</summary>
-    private readonly List<object[]> _pages = [];
+    /// <summary>The index of each page's first event.</summary>
+    private readonly List<int> _starts = [];
 
     private WatchEvent? _last;
     private int _count;
@@ -18,28 +21,34 @@ internal sealed class EventPages : SharedEvents
     {
         get
         {
-            object[] page = _pages[index / PageSize];
-            object item = page[index % PageSize];
-            return item as WatchEvent ?? new WatchEvent(new Change((byte[])item, null, 0), RevisionOf(page));
+            int page = _starts.BinarySearch(index) is var found && found >= 0 ? found : ~found - 1;
+            return _pages[page] is Tombstones keys
+                ? new WatchEvent(new Change(keys[index - _starts[page]], null, 0), keys.Revision) : (WatchEvent)_pages[page];
         }
     }
 
     /// <summary>Adds an event unless it is the last one already, and returns its index.</summary>
-    public int Add(WatchEvent change)
+    /// <param name="keys">Where to find a deleted key. One that is not there stays in memory as a copy.</param>
+    public int Add(WatchEvent change, KeyIndexView? keys)
     {
         if (change == _last)
         {
             return _count - 1;
         }
 
-        int place = _count % PageSize;
-        if (place == 0)
+        if (change.Change.IsDelete && _last is { Change.IsDelete: true } && _last.Revision == change.Revision)
         {
-            _pages.Add(new object[PageSize]);
+            KeyEntry? found = keys?.Find(change.Change.Key);
+            while (_pages[^1] is not Tombstones page || !(found is { } key ? page.TryAdd(key) : page.TryAdd(change.Change.Key)))
+            {
+                AddPage(new Tombstones(change.Revision));
+            }
+        }
+        else
+        {
+            AddPage(change);
         }
 
-        bool isKeyEnough = place > 0 && change.Change.IsDelete && change.Revision == RevisionOf(_pages[^1]);
-        _pages[^1][place] = isKeyEnough ? change.Change.Key : change;
         (_last, Bytes) = (change, Bytes + change.Size);
         return _count++;
     }
@@ -49,14 +58,15 @@ internal sealed class EventPages : SharedEvents
     {
         for (_last = null; _count > 0 && this[_count - 1].Revision == revision;)
         {
-            int place = --_count % PageSize;
-            Array.Clear(_pages[^1], place, 1);
-            if (place == 0)
-            {
-                _pages.RemoveAt(_pages.Count - 1);
-            }
+            _count = _starts[^1];
+            _starts.RemoveAt(_starts.Count - 1);
+            _pages.RemoveAt(_pages.Count - 1);
         }
     }
 
-    private static long RevisionOf(object[] page) => ((WatchEvent)page[0]).Revision;
+    private void AddPage(object page)
+    {
+        _pages.Add(page);
+        _starts.Add(_count);
+    }
 }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -112,7 +113,7 @@ internal sealed class HistoryPart : IDisposable
                 // A compaction may have come in between, whose state is newer than the reading.
                 (Revision, Compacted) = (Math.Max(reading.Revision, _last), Math.Max(reading.Compacted, First));
                 long needed = shortfall?.From == _from && _from >= First ? shortfall.Value.Bytes : 0;
-                long bytes = Math.Min(ReserveAndCollect(hub.Segments, rows, account, needed), _maxBytes);
+                long bytes = Math.Min(ReserveAndCollect(hub, rows, reading.Root, account, needed), _maxBytes);
                 Cost = Stopwatch.GetElapsedTime(start) + TimeSpan.FromMicroseconds(bytes / BytesPerMicrosecond);
             }
             finally
@@ -129,7 +130,7 @@ internal sealed class HistoryPart : IDisposable
 
     /// <summary>Returns the number of bytes that will be sent.</summary>
     /// <param name="size">The size in bytes of the first revision; 0 if it is not known.</param>
-    private long ReserveAndCollect(SegmentCache segments, BackendView store, Account account, long size)
+    private long ReserveAndCollect(WatchHub hub, BackendView store, KeyIndexView keys, Account account, long size)
     {
         long room = 0, sent = 0;
         if (size == 0)
@@ -140,20 +141,27 @@ internal sealed class HistoryPart : IDisposable
             bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
             _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
             room = _memory is null ? EventMemory.SmallSize : room;
-            (size, sent) = Collect(segments, store, room);
+            (size, sent) = Collect(hub.Segments, store, keys, room);
         }
 
         while (size > room)
         {
             // The first revision alone is larger than that.
             Dispose();
+            if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapPart.Calls))
+            {
+                // The index may have lost the keys of this deletion, and their copies would not fit. So it counts as compacted.
+                (First, Through) = (Compacted + 1, Compacted);
+                return 0;
+            }
+
             if ((_memory = EventMemory.TryReserve(account, this, room = size)) is null)
             {
                 (Shortfall, WasRefused) = ((_from, size), true);
                 return 0;
             }
 
-            (size, sent) = Collect(segments, store, room);
+            (size, sent) = Collect(hub.Segments, store, keys, room);
         }
 
         _memory?.ShrinkTo(size);
@@ -164,7 +172,7 @@ internal sealed class HistoryPart : IDisposable
     /// Collects as many revisions as fit into the room. If not even the first does, it only measures that one. Returns the bytes
     /// that the events take in memory, and those that will be sent.
     /// </summary>
-    private (long Size, long Sent) Collect(SegmentCache segments, BackendView store, long room)
+    private (long Size, long Sent) Collect(SegmentCache segments, BackendView store, KeyIndexView keys, long room)
     {
         var found = new List<Interest>();
         EventPages? pages = null;
@@ -202,7 +210,7 @@ internal sealed class HistoryPart : IDisposable
                 {
                     made ??= new WatchEvent(
                         new Change(parts.Key.ToArray(), isTombstone ? null : row.ToArray(), parts.Created), main);
-                    interest.Events.Append(made, ref pages);
+                    interest.Events.Append(made, ref pages, keys);
                     bytes += (long)made.Size * interest.Watchers.Count;
                 }
             }

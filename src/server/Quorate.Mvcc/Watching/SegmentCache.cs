@@ -1,4 +1,3 @@
-using Quorate.Fairness;
 using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
@@ -36,7 +35,7 @@ internal sealed class SegmentCache(Func<long> limit)
     {
         lock (_lock)
         {
-            return row.CompareTo(_scanned) < 0 && Bytes < limit() && !ProcessMemory.IsShort;
+            return row.CompareTo(_scanned) < 0 && Bytes < limit();
         }
     }
 

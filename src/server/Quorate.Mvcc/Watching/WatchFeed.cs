@@ -233,7 +233,8 @@ internal sealed class WatchFeed
         Hub.Release(this);
     }
 
-    private static long BytesOf(Watcher watcher) =>
+    /// <summary>Returns what the budget counts for a watcher, which is half of its size.</summary>
+    public static long BytesOf(Watcher watcher) =>
         (WatcherSize + watcher.Range.Start.Length + watcher.Range.End.Length) / SizeDivisor;
 
     private void Detach(Watcher watcher)

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Threading.Channels;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
+using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -31,6 +32,10 @@ public sealed class WatchHub
 
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
+
+    /// <summary>Returns the limit for the queue, which is also that for the segments.</summary>
+    private readonly Func<long> _maxBytes;
+
     private readonly ChangeQueue _queue = new();
     private readonly Channel<bool> _signal =
         Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
@@ -40,6 +45,7 @@ public sealed class WatchHub
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
     private int _watchers;
+    private long _watcherBytes;
     private volatile bool _isRunning;
 
     /// <summary>Whether a revision was lost. No later event or progress response may then reach a watcher.</summary>
@@ -53,7 +59,9 @@ public sealed class WatchHub
         _keyspace = keyspace;
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
-        Segments = new SegmentCache(() => _ownAccount.Budget.Limit / 4);
+        Segments = new SegmentCache(_maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / 2);
+        keyspace.Heap.Register(HeapPart.Watchers, () => _watcherBytes);
+        keyspace.Heap.Register(HeapPart.Events, () => _queue.Bytes + Segments.Bytes);
         History = new CompactedHistory(keyspace,
             (first, end) => Dispatched < end - 1 || Feeds().Any(feed => feed.MayRead(first, end)));
         keyspace.Compacting += OnCompacting;
@@ -188,6 +196,7 @@ public sealed class WatchHub
         {
             (watcher.Group, watcher.IsExact) = (_groups.Join(route, feed), isExact);
             Interlocked.Increment(ref _watchers);
+            _watcherBytes += WatchFeed.BytesOf(watcher);
             watcher.Counter?.Add(1);
         }
     }
@@ -197,6 +206,7 @@ public sealed class WatchHub
         lock (_lock)
         {
             Interlocked.Decrement(ref _watchers);
+            _watcherBytes -= WatchFeed.BytesOf(watcher);
             watcher.Counter?.Add(-1);
             _groups.Leave(Route.Of(watcher.Range, out _), watcher.Group);
         }
@@ -244,9 +254,20 @@ public sealed class WatchHub
     /// <summary>Queues the changes of a revision. The applier calls it.</summary>
     internal void Append(long revision, IReadOnlyList<Change> changes)
     {
+        if (Segments.Bytes > 0 && Segments.Bytes > 2 * _maxBytes())
+        {
+            Segments.Clear();
+        }
+
         if (SkipIfUnwatched(revision, changes))
         {
             return;
+        }
+
+        if (_isRunning && !_queue.IsEmpty && _queue.Bytes > 2 * _maxBytes())
+        {
+            // The hub's task has not shed the queue in time, so writes have to wait for that.
+            Dispatch();
         }
 
         _queue.Enqueue(revision, changes);
@@ -320,7 +341,7 @@ public sealed class WatchHub
             }
 
             _hasFailed = true;
-            if (_queue.Bytes > _ownAccount.Budget.Limit / 4 || (_isRunning && next.Age > s_maxDelay))
+            if ((!_queue.IsEmpty && _queue.Bytes > _maxBytes()) || (_isRunning && next.Age > s_maxDelay))
             {
                 DispatchAllQueued(next, idle);
             }
@@ -374,6 +395,7 @@ public sealed class WatchHub
     {
         Dictionary<WatchGroup, EventList>? several = null;
         EventPages? pages = null;
+        KeyIndexView keys = _keyspace.Keys;
         for (int index = 0; index < changes.Count; index++)
         {
             WatchEvent? made = null;
@@ -387,7 +409,7 @@ public sealed class WatchHub
                     several?.Add(first, events);
                 }
 
-                events.Append(made ??= new WatchEvent(change, revision), ref pages);
+                events.Append(made ??= new WatchEvent(change, revision), ref pages, keys);
                 if (several is null)
                 {
                     Post(first, events, idle, leftOut);

@@ -14,6 +14,12 @@ internal sealed class AlarmStore
     /// <summary>The user in the log entries of alarms that a member raises by itself. It has no effect on the alarm.</summary>
     public const string AutomaticUser = "quorate-member";
 
+    /// <summary>
+    /// The member id in the NOSPACE alarm for a full memory: "memory" in ASCII. All members have the same data, so this alarm
+    /// belongs to none, and any can end it.
+    /// </summary>
+    public const ulong MemoryId = 0x6d656d6f7279;
+
     private readonly Backend _backend;
     private readonly ulong _id;
     private readonly NumberFile? _automatic;
@@ -33,10 +39,15 @@ internal sealed class AlarmStore
     /// <summary>Whether a NOSPACE alarm is raised. Requests that need space are then refused.</summary>
     public bool HasNoSpace { get; private set; }
 
+    /// <summary>Whether one of them has the <see cref="MemoryId"/>.</summary>
+    public bool HasNoMemory { get; private set; }
+
     public bool HasCorrupt { get; private set; }
 
     /// <summary>Whether this member has raised the NOSPACE alarm with its id, and nobody else has.</summary>
     public bool IsAutomatic => _isAutomatic;
+
+    public static bool IsOfMemory(AlarmMember alarm) => alarm is { MemberID: MemoryId, Alarm: AlarmType.Nospace };
 
     public void SetAutomatic(bool value)
     {
@@ -87,6 +98,7 @@ internal sealed class AlarmStore
     {
         Volatile.Write(ref _alarms, alarms);
         HasNoSpace = alarms.Any(alarm => alarm.Alarm == AlarmType.Nospace);
+        HasNoMemory = alarms.Any(IsOfMemory);
         HasCorrupt = alarms.Any(alarm => alarm.Alarm == AlarmType.Corrupt);
     }
 }

@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
@@ -36,7 +37,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     /// <summary>The number of changes in the current batch, and when it last grew.</summary>
     private (int Count, long Since) _changes;
 
-    public bool IsFull => HasBatches(1);
+    public bool IsFull => HasBatches(1) || Exceeds(1.0 / 4);
 
     /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
     public bool MustCommit => _captures.Count > 0 || IsFull;
@@ -63,7 +64,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
         }
 
         bool isDue = IsFull || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
-        if (isDue && !TryFreeze([]) && HasBatches(ManyBatches))
+        if (isDue && !TryFreeze([]) && (HasBatches(ManyBatches) || Exceeds(1.0 / 2)))
         {
             // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
             backend.CommitFrozen();
@@ -77,7 +78,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     }
 
     /// <summary>Lets callers who write much wait before the applier has to, so that the others need not.</summary>
-    public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches)
+    public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
         ? 0
         : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
 
@@ -119,6 +120,10 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     /// <summary>Whether the uncommitted changes would fill this many batches.</summary>
     private bool HasBatches(long count) =>
         backend.PendingOperations >= count * _options.BackendBatchLimit || backend.PendingBytes >= count * BatchBytes;
+
+    /// <summary>Whether the current batch takes more than a share of the memory that it and the previous one have.</summary>
+    private bool Exceeds(double share) => backend.Pending.CommitSize is > SmallBatchBytes and long size
+        && size > share * _options.Heap.LimitOf(HeapPart.Batches);
 
     private bool TryFreeze(Action[] afterwards)
     {

@@ -12,6 +12,9 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal static class MessageText
 {
+    /// <summary>Keys and lists of operations are cut after about this many characters.</summary>
+    public const int MaxLength = 8192;
+
     public static string Of(IMessage? message) => message is null ? "" : Of(message.ToByteArray(), message.Descriptor);
 
     private static string Of(byte[] bytes, MessageDescriptor type)
@@ -53,6 +56,11 @@ internal static class MessageText
         var text = new StringBuilder("\"");
         foreach (byte one in bytes.Span)
         {
+            if (text.Length >= MaxLength)
+            {
+                return $"{text}\"...";
+            }
+
             if (one is (byte)'"' or (byte)'\\')
             {
                 text.Append('\\').Append((char)one);

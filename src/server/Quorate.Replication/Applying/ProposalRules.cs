@@ -70,7 +70,8 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             : stores.Auth.IsEnabled && HasOldMembers(Cluster));
 
     private static bool MayLackSpace(MemberOptions options, IReadOnlyList<AlarmMember> alarms, InternalRaftRequest request) =>
-        request is not { DeleteRange: null, Txn: null, LeaseRevoke: null } && (alarms.Count > 0 || options.Disk?.IsTight == true);
+        request is not { DeleteRange: null, Txn: null, LeaseRevoke: null }
+        && (options.Disk?.IsTight == true || (alarms.Count > 0 && !alarms.All(AlarmStore.IsOfMemory)));
 
     /// <summary>Deletions share one question for a moment, because thousands of leases can expire at once.</summary>
     private Task<long> SpareOfQuorumAsync()
@@ -204,7 +205,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     {
         if (Quota.CostOf(txn) > 0 && stores.Alarms.All.Any(alarm => alarm.Alarm == AlarmType.Nospace))
         {
-            throw EtcdErrors.NoSpace;
+            throw stores.Alarms.HasNoMemory ? EtcdErrors.NoSpace.With(MemoryQuota.Advice) : EtcdErrors.NoSpace;
         }
     }
 

@@ -1,4 +1,5 @@
 using Quorate.Auth;
+using Quorate.Fairness;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
@@ -19,23 +20,24 @@ internal sealed class ReplicatedState
     {
         bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
 
+        HeapPlan heap = options.Heap;
         Backend = backend;
         Cluster = cluster;
         Leases = new Lessor(backend, options.LeaseTime ?? options.Time, options.MinLeaseTtl)
         {
             StoresCheckpoints = StoresCheckpoints(cluster.View),
         };
-        Keyspace = new Keyspace(backend, Leases);
+        Keyspace = new Keyspace(backend, Leases, heap);
         Keyspace.OldStates.Supervisor = options.Supervisor;
         Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * 7;
-        Keyspace.OldStates.MemoryLimit = () => options.HeapBytes / 6;
+        Keyspace.OldStates.MemoryLimit = () => heap.LimitOf(HeapPart.OldStates);
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
         Watches = new WatchHub(Keyspace) { Supervisor = options.Supervisor };
         var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost)
         {
-            MaxTokenBytes = () => options.HeapBytes / 8,
+            MaxTokenBytes = () => heap.LimitOf(HeapPart.Tokens),
         };
         Auth = new AuthStore(backend, authOptions, options.Time) { OrdersByEnd = () => cluster.View.IsAtLeast(7) };
         Alarms = new AlarmStore(backend, id, options.NumberFileOf("alarm"));
@@ -45,6 +47,12 @@ internal sealed class ReplicatedState
             CheckedParts = options.CheckedParts,
         };
         cluster.Changed += (_, after) => Leases.StoresCheckpoints = StoresCheckpoints(after);
+        MemoryQuota = new MemoryQuota(heap, Alarms);
+        heap.Register(HeapPart.Leases, () => Leases.Bytes);
+        heap.Register(HeapPart.Users, () => Auth.Bytes);
+        heap.Register(HeapPart.Tokens, () => Auth.TokenBytes);
+        heap.Register(HeapPart.Batches, () => backend.Pending.CommitSize + (backend.Frozen?.CommitSize ?? 0));
+        heap.Register(HeapPart.OldStates, () => Keyspace.OldStates.MemorySize);
     }
 
     public Backend Backend { get; }
@@ -61,11 +69,12 @@ internal sealed class ReplicatedState
 
     public AlarmStore Alarms { get; }
 
+    public MemoryQuota MemoryQuota { get; }
+
     public RequestApplier Requests { get; }
 
     /// <summary>
-    /// Replaces the database by that of a received snapshot, and reloads all stores from it. Readers see the old keys until the
-    /// new ones are complete.
+    /// Replaces the database by that of a received snapshot, and reloads all stores from it. Readers never see a mixture.
     /// </summary>
     public void Restore(Snapshot snapshot, string databasePath)
     {

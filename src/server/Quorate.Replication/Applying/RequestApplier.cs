@@ -4,6 +4,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -240,7 +241,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
 
         if (costs && alarms.HasNoSpace)
         {
-            throw EtcdErrors.NoSpace;
+            throw alarms.HasNoMemory ? EtcdErrors.NoSpace.With(MemoryQuota.Advice) : EtcdErrors.NoSpace;
         }
 
         Check(request);

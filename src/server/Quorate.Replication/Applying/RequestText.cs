@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Google.Protobuf;
 using Quorate.Protocol;
 
@@ -30,12 +31,29 @@ internal static class RequestText
     public static string OfCall(IMessage? request) => request is TxnRequest txn ? Of(txn) : MessageText.Of(request);
 
     public static string Of(TxnRequest txn) =>
-        $"compare:<{string.Join(' ', txn.Compare.Select(MessageText.Of))}> success:<{string.Join(' ', txn.Success.Select(Of))}> "
-        + $"failure:<{string.Join(' ', txn.Failure.Select(Of))}>";
+        $"compare:<{Join(txn.Compare.Select(MessageText.Of))}> success:<{Join(txn.Success.Select(Of))}> "
+        + $"failure:<{Join(txn.Failure.Select(Of))}>";
 
     /// <summary>Removes the prefix <c>etcdserver:</c> from errors of the key-value store, as etcd's logs do.</summary>
     public static string WithoutPrefix(string message) =>
         message.StartsWith("etcdserver: mvcc: ", StringComparison.Ordinal) ? message["etcdserver: ".Length..] : message;
+
+    /// <summary>Leaves out the end of a long list. Each member logs a slow request, which takes many times its text.</summary>
+    private static string Join(IEnumerable<string> parts)
+    {
+        var text = new StringBuilder();
+        foreach (string part in parts)
+        {
+            if (text.Length >= MessageText.MaxLength)
+            {
+                return $"{text} ...";
+            }
+
+            text.Append(text.Length > 0 ? " " : "").Append(part);
+        }
+
+        return text.ToString();
+    }
 
     private static string Of(RequestOp operation) => operation.RequestCase switch
     {

@@ -50,14 +50,14 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     /// <summary>
     /// Removes entries from memory that no member is expected to need. The entries after a snapshot are kept for its receiver
     /// while it is sent, and for some time afterwards (spec 04 §9.7). But a lagging member cannot make the log exceed its memory
-    /// limit, or fill a small heap: it is better that it needs a snapshot than that the others exit.
+    /// limit: it is better that it needs a snapshot than that the others exit.
     /// </summary>
     public void Compact()
     {
         RaftLog log = node.LogEntries;
-        if (log.Bytes > _options.MaxEntryBytes || (log.Bytes > _options.HeapBytes / 8 && _options.IsMemoryShort()))
+        if (log.Bytes > _options.MaxEntryBytes)
         {
-            log.Compact(log.FindCompaction(Math.Min(log.Bytes, _options.MaxEntryBytes) / 2));
+            log.Compact(log.FindCompaction(_options.MaxEntryBytes / 2));
         }
 
         if (snapshots.HoldsLog())

@@ -6,8 +6,8 @@ namespace Quorate.Replication.Loop;
 /// otherwise. So it is small where disks and peers are near, and large where only much work at once keeps them busy. All sizes
 /// are an <see cref="Queues.EntryCost"/>.
 /// </summary>
-/// <param name="maxSize">The size that the window never exceeds.</param>
-internal sealed class LogWindow(long maxSize)
+/// <param name="maxSize">Returns the size to which the window may grow now.</param>
+internal sealed class LogWindow(Func<long> maxSize)
 {
     public const long MinSize = 256 * 1024;
 
@@ -55,7 +55,7 @@ internal sealed class LogWindow(long maxSize)
 
         TimeSpan unloaded = Max(Min(_idle, latency), ThrottledLatency(latency, cost));
         double factor = ((2 * unloaded) + s_allowance) / Max(latency, TimeSpan.FromTicks(1));
-        Size = Math.Max(MinSize, Math.Min((long)(Size * Math.Clamp(factor, 0.5, wasFull ? 2 : 1)), maxSize));
+        Size = Math.Max(MinSize, Math.Min((long)(Size * Math.Clamp(factor, 0.5, wasFull ? 2 : 1)), maxSize()));
     }
 
     private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;

@@ -22,7 +22,7 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     private readonly PriorityQueue<ProposalFlow, long> _turns = new();
     private readonly Queue<Turn> _express = new();
     private readonly Queue<(Turn Turn, long Since)> _underWay = new();
-    private readonly LogWindow _window = new(options.MaxEntryBytes / 4);
+    private readonly LogWindow _window = new(() => options.MaxEntryBytes / 4);
     private readonly TimeProvider _time = options.Time;
 
     /// <summary>What the flow with the last turn had used. A flow that was idle starts from here, not from 0.</summary>

@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
-using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
@@ -16,7 +15,8 @@ namespace Quorate.Replication.Requests;
 /// Turns requests into log entries and queues them for the member loop, unless the member is far behind or stopping. Any thread
 /// may use it.
 /// </summary>
-internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRules rules, ReadBarrier reads, Lessor leases)
+internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRules rules, ReadBarrier reads,
+    ReplicatedState stores)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
@@ -105,6 +105,11 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             throw (local.IsLeader ? EtcdErrors.NoSpace : EtcdErrors.NoLeader).With(reason);
         }
 
+        if (stores.MemoryQuota.Refuses(request))
+        {
+            throw EtcdErrors.NoSpace.With(MemoryQuota.Advice);
+        }
+
         if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))
         {
             // Members of etcd would take the substitutes for another name, and 3.7 cannot read the original.
@@ -140,7 +145,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     private int KeysOf(InternalRaftRequest request) => request switch
     {
         { Txn: { } txn } => EntryCost.KeysOf(txn),
-        { LeaseRevoke: { } revoke } => leases.CountKeys(revoke.ID),
+        { LeaseRevoke: { } revoke } => stores.Leases.CountKeys(revoke.ID),
         _ => 0,
     };
 

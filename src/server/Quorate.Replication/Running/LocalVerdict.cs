@@ -33,6 +33,8 @@ internal static class LocalVerdict
     public static ContactListResponse Report(MemberContext local, ReplicatedState stores, IReadOnlyList<Stall> stalls) => new()
     {
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
+        DataBytes = local.Options.Heap.DataBytes,
+        DataLimit = local.Options.Heap.DataLimit,
         IsStarting = !local.IsReady,
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,
@@ -54,6 +56,8 @@ internal static class LocalVerdict
         {
             stalls.Where(stall => stall.HurtsClients).Take(1).Select(stall => new Concern(ConcernKind.MemberStalled, local.Id,
                 $"{local.Options.Name} is stalled: {stall.Symptom}. {stall.Remedy}").ToFinding()),
+            stalls.Where(stall => !stall.HurtsClients).Select(_ => new Concern(ConcernKind.LogStalled, local.Id,
+                $"Nothing reads the log of {local.Options.Name}, so its lines may be lost. Check the log collector").ToFinding()),
             local.Findings.All.Select(each => each.ToFinding()),
         },
         Contacts =

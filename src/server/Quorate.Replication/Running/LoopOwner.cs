@@ -6,8 +6,8 @@ using Quorate.Replication.Upkeep;
 namespace Quorate.Replication.Running;
 
 /// <summary>Passes the events of the member loop to the parts that react to them.</summary>
-internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm)
-    : ILoopOwner
+internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm,
+    MemoryAlarm memory) : ILoopOwner
 {
     /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
     private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);
@@ -24,6 +24,7 @@ internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission 
     {
         tasks.Tick(node);
         alarm.Tick();
+        memory.Tick();
     }
 
     public void HandleLeaderChange(ulong leader) => LeaderChanged?.Invoke(leader);

@@ -1,5 +1,6 @@
 using Quorate.Auth;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
@@ -31,6 +32,7 @@ internal static class MemberFactory
         options = options with
         {
             Files = new ReservingFileSystem(options.Files, disk),
+            Heap = new HeapPlan(options.HeapLimit, options.MemoryBytes),
             Supervisor = options.Supervisor == Supervisor.Default ? new(options.Log, options.Time) : options.Supervisor,
         };
         try
@@ -91,6 +93,7 @@ internal static class MemberFactory
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
         var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log, local.Id);
         RaftNode node = CreateNode(local, start);
+        options.Heap.Register(HeapPart.Log, () => node.LogEntries.Bytes);
         var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
@@ -102,7 +105,7 @@ internal static class MemberFactory
 
         var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
         var reads = new ReadBarrier(local, batcher);
-        var proposer = new Proposer(local, ids, new ProposalRules(local, stores), reads, stores.Leases);
+        var proposer = new Proposer(local, ids, new ProposalRules(local, stores), reads, stores);
 
         var checkpoints = new LeaseCheckpoints(local, stores.Leases, proposer);
         var progress = new ProgressMonitor(local, writer, applier, committer);
@@ -111,7 +114,7 @@ internal static class MemberFactory
         var removal = new Removal(local);
         var alarm = new NoSpaceAlarm(local, applier, proposer);
         var members = new MembershipRequests(local, proposer, reads);
-        var owner = new LoopOwner(local, tasks, admission, removal, alarm);
+        var owner = new LoopOwner(local, tasks, admission, removal, alarm, new MemoryAlarm(local, stores, proposer));
         var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
         return new MemberParts
         {

@@ -26,6 +26,13 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     private readonly StallTimer _committerStep = new(local, () => committer.StepNumber);
     private long _lastForwarding;
 
+    /// <summary>A revision that waits for the watch hub. The newest one takes its place when it has been dispatched.</summary>
+    private long _sampled;
+
+    /// <summary>How long <see cref="_sampled"/> has waited. It also finds a hub that advances, but too slowly.</summary>
+    private StallTimer DispatchDelay =>
+        field ??= new(local, () => Math.Max(_sampled - 1, applier.ReplicatedState.Watches.Dispatched));
+
     /// <summary>Whether entries have been pending for so long that their callers have given up.</summary>
     public bool CommitsTimeOut => _commit.Beyond(local.Options.RequestTimeout) is not null;
 
@@ -52,7 +59,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
             TimeSpan? forwarding = local.IsLeader ? null : _forwarding.Beyond(ForwardingLimit);
             Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0 ? _commit.Beyond(_limit) ?? forwarding : null);
             Add(Stall.Progress, Stall.Apply, local.IsReady ? _apply.Beyond(_limit) : null);
-            Add(Stall.Progress, Stall.Dispatch, _dispatch.Beyond(_limit), needsRestart: true);
+            TimeSpan? stuck = _dispatch.Beyond(_limit);
+            Add(Stall.Progress, Stall.Dispatch, stuck ?? DispatchDelay.Beyond(_limit), needsRestart: stuck is not null);
             Add(Stall.LogOutput, "log", local.Options.LogStepDuration?.Invoke());
             return stalls;
 
@@ -77,10 +85,17 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         }
 
         _apply.Tick(node.LogEntries.Committed > local.AppliedIndex);
-        _dispatch.Tick(applier.ReplicatedState.Watches.HasUndispatched);
+        TickDispatch(applier.ReplicatedState);
         _writerStep.Tick(writer.StepNumber != 0);
         _applierStep.Tick(applier.StepNumber != 0);
         _committerStep.Tick(committer.StepNumber != 0);
+    }
+
+    private void TickDispatch(ReplicatedState stores)
+    {
+        _sampled = stores.Watches.Dispatched >= _sampled ? stores.Keyspace.Revision : _sampled;
+        _dispatch.Tick(stores.Watches.HasUndispatched);
+        DispatchDelay.Tick(stores.Watches.HasUndispatched);
     }
 
     /// <summary>A follower that receives no entries knows of them only from its leader's report.</summary>

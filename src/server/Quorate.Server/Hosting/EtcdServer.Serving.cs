@@ -31,6 +31,7 @@ public sealed partial class EtcdServer
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
         _member.Options.Metrics.AttachFeatures(_options.Gates.All);
         listeners.RegisterMetrics(_member.Options.Metrics.Registry);
+        listeners.Join(_member.Options.Heap);
         tls.Watch(_member);
         Task peers = ServePeersAsync(peerSide, transport);
         Func<Task> serveClients;

@@ -11,6 +11,7 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
 {
     private const int MinItems = 2;
     private const int MaxItems = 0xFFFE;
+    private const int HeldPages = 8;
 
     /// <summary>Merges the nodes that have become too small. Returns the root of the result.</summary>
     public BoltNode Prepare(BoltNode root)
@@ -54,6 +55,31 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         }
 
         return pages[0].Id;
+    }
+
+    /// <summary>
+    /// Writes a prepared tree, followed by any number of further items. Each level of the tree holds only a few pages of them at
+    /// a time. Returns the id of the root page.
+    /// </summary>
+    /// <param name="appended">Stands at the first item. The keys ascend.</param>
+    public ulong WriteRoot(BoltNode root, IEnumerator<BoltNode.Item> appended)
+    {
+        IEnumerator<BoltNode.Item> pages = WriteLastNode(root, appended);
+        while (true)
+        {
+            var above = new BoltNode(isLeaf: false, 0, 0);
+            while (above.Items.Count < MinItems && pages.MoveNext())
+            {
+                above.Items.Add(pages.Current);
+            }
+
+            if (above.Items is [var only])
+            {
+                return only.ChildId;
+            }
+
+            pages = WritePages(above, pages);
+        }
     }
 
     /// <summary>Encodes the items from start to end into a page.</summary>
@@ -106,17 +132,67 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         int start = 0;
         do
         {
-            int end = SplitPoint(node, start, out long size);
-            ulong count = (ulong)PagesFor(size);
-            ulong id = transaction.Allocate(count, out Span<byte> buffer);
-            Fill(buffer, id, node.IsLeaf, node.Items, start, end);
-            BinaryPrimitives.WriteUInt32LittleEndian(buffer[12..], (uint)(count - 1));
-            PageChecksums.Seal(buffer, id);
-            pages.Add((start < node.Items.Count ? node.Items[start].Key.ToArray() : [], id));
-            start = end;
+            pages.Add(WritePage(node, ref start));
         }
         while (start < node.Items.Count);
         return pages;
+    }
+
+    /// <summary>Writes the last node of its level as the result is read. The result has the items for its parent.</summary>
+    private IEnumerator<BoltNode.Item> WriteLastNode(BoltNode node, IEnumerator<BoltNode.Item> appended)
+    {
+        if (node.IsLeaf)
+        {
+            node.Items.Add(node.Find(appended.Current.Key).Index == node.Items.Count ? appended.Current
+                : throw new InvalidOperationException("an appended key is not after all others"));
+        }
+        else
+        {
+            appended = WriteLastNode(transaction.ChildOf(node, node.Items.Count - 1), appended);
+            node.Items.RemoveAt(node.Items.Count - 1);
+            WriteChildren(node);
+        }
+
+        transaction.Free(node);
+        return WritePages(node, appended);
+    }
+
+    /// <summary>Writes the items of a node and further ones. Yields the parent's item for each page.</summary>
+    private IEnumerator<BoltNode.Item> WritePages(BoltNode node, IEnumerator<BoltNode.Item> further)
+    {
+        for (bool hasMore = true; hasMore;)
+        {
+            long size = node.Size;
+            while ((size < HeldPages * transaction.PageSize || node.Items.Count < 2 * MinItems) && (hasMore = further.MoveNext()))
+            {
+                node.Items.Add(further.Current);
+                size += further.Current.Size;
+            }
+
+            // Half of the items wait for the next ones, so that no page ends early for lack of items.
+            int start = 0;
+            while (start < (hasMore ? node.Items.Count / 2 : node.Items.Count))
+            {
+                (byte[] key, ulong id) = WritePage(node, ref start);
+                yield return new BoltNode.Item(key) { ChildId = id };
+            }
+
+            node.Items.RemoveRange(0, start);
+        }
+    }
+
+    /// <summary>Writes the page that begins with an item, and advances to the first item of the next page.</summary>
+    private (byte[] Key, ulong Id) WritePage(BoltNode node, ref int start)
+    {
+        int end = SplitPoint(node, start, out long size);
+        ulong count = (ulong)PagesFor(size);
+        ulong id = transaction.Allocate(count, out Span<byte> buffer);
+        Fill(buffer, id, node.IsLeaf, node.Items, start, end);
+        BinaryPrimitives.WriteUInt32LittleEndian(buffer[12..], (uint)(count - 1));
+        PageChecksums.Seal(buffer, id);
+        byte[] key = start < node.Items.Count ? node.Items[start].Key.ToArray() : [];
+        start = end;
+        return (key, id);
     }
 
     private void WriteChildren(BoltNode node)

@@ -13,6 +13,7 @@ public sealed class BoltWriteBucket
 
     private readonly BoltWriteTransaction _transaction;
     private BoltNode _root;
+    private IEnumerable<BoltNode.Item>? _appended;
 
     internal BoltWriteBucket(BoltWriteTransaction transaction, BoltNode root)
     {
@@ -54,6 +55,17 @@ public sealed class BoltWriteBucket
             leaf.Items.Insert(index, item);
         }
     }
+
+    /// <summary>
+    /// Adds pairs that are read only while the commit writes them, so that they need not fit into memory. Their keys must ascend,
+    /// and be after all others. The other methods do not see them. A transaction may call this once.
+    /// </summary>
+    internal void AppendAtCommit(IEnumerable<(byte[] Key, ArraySegment<byte> Value)> pairs) => _appended = pairs.Select(pair =>
+    {
+        var item = new BoltNode.Item(pair.Key);
+        item.SetValue(pair.Value);
+        return item;
+    });
 
     /// <summary>Deletes a key. Does nothing if the key does not exist.</summary>
     public void Delete(ReadOnlySpan<byte> key)
@@ -153,7 +165,9 @@ public sealed class BoltWriteBucket
         BoltTreeWriter writer = new(_transaction, FillPercent);
         _root = writer.Prepare(_root);
         long inlineSize = BoltBucket.HeaderSize + _root.Size - Page.HeaderSize;
-        if (_root.IsLeaf && inlineSize <= _transaction.PageSize / 4)
+        using IEnumerator<BoltNode.Item>? appended = _appended?.GetEnumerator();
+        bool appends = appended?.MoveNext() == true;
+        if (!appends && _root.IsLeaf && inlineSize <= _transaction.PageSize / 4)
         {
             _transaction.Free(_root);
             var inline = new byte[BoltBucket.HeaderSize + _root.Size];
@@ -162,7 +176,7 @@ public sealed class BoltWriteBucket
         }
 
         var value = new byte[BoltBucket.HeaderSize];
-        BinaryPrimitives.WriteUInt64LittleEndian(value, writer.WriteRoot(_root));
+        BinaryPrimitives.WriteUInt64LittleEndian(value, appends ? writer.WriteRoot(_root, appended!) : writer.WriteRoot(_root));
         return value;
     }
 

@@ -1,30 +1,28 @@
 namespace Quorate.EndToEnd.Tests.Hosts;
 
 /// <summary>
-/// Limits processes to 512 MiB, with a new cgroup below that of the test. If the machine does not delegate the memory
+/// Limits the memory of processes, with a new cgroup below that of the test. If the machine does not delegate the memory
 /// controller, only the garbage collectors of .NET and Go get the limit, and the test reports a warning.
 /// </summary>
 internal sealed class MemoryLimit
 {
-    private const long Bytes = 512 << 20;
-
     private readonly string _group;
     private string? _limitFile;
 
-    public MemoryLimit(string name)
+    public MemoryLimit(string name, long bytes = 512 << 20)
     {
         string[][] own = [.. File.ReadLines("/proc/self/cgroup").Select(line => line.Split(':', 3))];
         string[]? version1 = own.FirstOrDefault(fields => fields[1] == "memory");
         string parent = version1 is null ? $"/sys/fs/cgroup{own[^1][2]}" : $"/sys/fs/cgroup/memory{version1[2]}";
         _group = $"{parent}/quorate-{name}";
-        if (File.Exists($"{parent}/cgroup.procs") && TryCreate(version1 is null ? "memory.max" : "memory.limit_in_bytes"))
+        if (File.Exists($"{parent}/cgroup.procs") && TryCreate(version1 is null ? "memory.max" : "memory.limit_in_bytes", bytes))
         {
             EnterCommand = $"echo 0 > '{_group}/cgroup.procs'";
         }
         else
         {
             TestContext.Current.AddWarning($"no memory cgroup can be created in {parent}, so only the heaps are limited");
-            EnterCommand = $"export DOTNET_GCTotalPhysicalMemory={Bytes:x} GOMEMLIMIT={Bytes}";
+            EnterCommand = $"export DOTNET_GCTotalPhysicalMemory={bytes:x} GOMEMLIMIT={bytes}";
         }
     }
 
@@ -50,12 +48,12 @@ internal sealed class MemoryLimit
         }
     }
 
-    private bool TryCreate(string limitFile)
+    private bool TryCreate(string limitFile, long bytes)
     {
         try
         {
             Directory.CreateDirectory(_group);
-            File.WriteAllText($"{_group}/{limitFile}", $"{Bytes}");
+            File.WriteAllText($"{_group}/{limitFile}", $"{bytes}");
             _limitFile = $"{_group}/{limitFile}";
             return true;
         }

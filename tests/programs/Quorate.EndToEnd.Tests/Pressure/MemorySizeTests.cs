@@ -66,18 +66,23 @@ public sealed class MemorySizeTests
             File.Move($"{limit}.new", limit, overwrite: true);
             await BudgetIsAsync(url, budget);
         }
+
+        // The collector's address space allows only four times the first heap.
+        await File.WriteAllTextAsync($"{limit}.new", $"{3L << 30}\n");
+        File.Move($"{limit}.new", limit, overwrite: true);
+        await BudgetIsAsync(url, 4 * 384, "quorate_memory_heap_limit_bytes");
     }
 
-    private static async Task BudgetIsAsync(string url, long mebibytes)
+    private static async Task BudgetIsAsync(string url, long mebibytes, string metric = "quorate_memory_budget_limit_bytes")
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         double found = 0;
         await Eventually.HoldsAsync(async () =>
         {
             string line = (await http.GetStringAsync($"{url}/metrics")).Split('\n')
-                .Single(each => each.StartsWith("quorate_memory_budget_limit_bytes ", StringComparison.Ordinal));
+                .Single(each => each.StartsWith($"{metric} ", StringComparison.Ordinal));
             found = double.Parse(line.Split(' ')[1], CultureInfo.InvariantCulture);
             return found == mebibytes << 20;
-        }, () => $"the budget is {found} bytes, not {mebibytes} MiB");
+        }, () => $"{metric} is {found} bytes, not {mebibytes} MiB");
     }
 }

@@ -87,7 +87,7 @@ public sealed class LogWindowTests
 
     private static LogWindow[] Windows(int members, double idleLatency)
     {
-        LogWindow[] windows = [.. Enumerable.Range(0, members).Select(_ => new LogWindow(MaxSize))];
+        LogWindow[] windows = [.. Enumerable.Range(0, members).Select(_ => new LogWindow(() => MaxSize))];
         Idle(windows, idleLatency);
         return windows;
     }

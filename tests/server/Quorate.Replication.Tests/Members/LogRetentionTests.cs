@@ -92,11 +92,11 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(false, 30, 31)]
     [InlineData(true, 0, 13)]
-    public void Entries_for_a_stopped_follower_give_way_only_when_a_small_heap_is_short(bool isShort, int least, int most)
+    public void Entries_for_a_stopped_follower_give_way_only_when_the_heap_has_no_room_for_them(bool isShort, int least, int most)
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
-            machine.Adjust = options => options with { MemoryBytes = 128 << 20, IsMemoryShort = () => isShort };
+            machine.Adjust = options => options with { HeapLimit = () => (isShort ? 32 : 96) << 20 };
             machine.Start();
         }
 

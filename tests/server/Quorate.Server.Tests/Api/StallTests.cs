@@ -171,7 +171,7 @@ public sealed class StallTests
     }
 
     [Fact]
-    public async Task A_blocked_write_to_the_diagnostic_log_fails_the_readiness_check_but_not_the_liveness_check()
+    public async Task A_blocked_write_to_the_diagnostic_log_fails_only_its_own_check()
     {
         TimeSpan duration = TimeSpan.Zero;
         await using TestServer server = await TestServer.StartAsync(options => options with { LogStepDuration = () => duration });
@@ -181,6 +181,8 @@ public sealed class StallTests
 
         Assert.Equal((503, "[-]log_output failed: log has made no progress for 7s\n\n"),
             await GetAsync(server, "/readyz/log_output"));
+        Assert.Equal(200, (await GetAsync(server, "/readyz")).Status);
+        Assert.Contains(server.Member.Verdict.Concerns, concern => concern is { Kind: ConcernKind.LogStalled, IsFault: false });
         Assert.Equal(200, (await GetAsync(server, "/livez")).Status);
         Assert.NotEqual("0", StalledSince(server, "log_output"));
         Assert.StartsWith("{\"health\":\"true\"", (await GetAsync(server, "/health")).Body);

@@ -47,7 +47,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     /// <summary>Finds the account of each call.</summary>
     internal AccountFinder AccountFinder { get; } = new(options.Accounts
-        ?? new Accounts(FairScheduler.Shared, BudgetOf(member)) { Supervisor = member.Options.Supervisor })
+        ?? new Accounts(FairScheduler.Shared, MemoryBudget.Within(member.Options.Heap, MaxReceiveBytesOf(member)))
+        {
+            Supervisor = member.Options.Supervisor,
+        })
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
@@ -374,10 +377,4 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         (error.Kind == EtcdErrorKind.TimedOut ? member.Options.Metrics.SlowReads : member.Options.Metrics.FailedReads).Add();
 
     private static int MaxReceiveBytesOf(IMember member) => member.Options.MaxRequestBytes + (512 * 1024);
-
-    /// <summary>
-    /// The largest request must fit: as JSON it may take eight times its size, and it is parsed while that is held.
-    /// </summary>
-    private static MemoryBudget BudgetOf(IMember member) => new(
-        () => Math.Max(MemoryBudget.LimitFor(member.Options.HeapBytes), 16L * MaxReceiveBytesOf(member)), TimeProvider.System);
 }

@@ -186,8 +186,16 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
         {
             string? failure = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
             metrics.CountCheck(type, check, failure is null);
-            failed |= failure is not null;
-            lines.Append(failure is null ? $"[+]{check} ok\n" : $"[-]{check} failed: {failure}\n");
+
+            // The reader of the logs can fail for all members at once, which must not take them out of service.
+            bool onlyWarns = single is null && check == Stall.LogOutput;
+            failed |= failure is not null && !onlyWarns;
+            lines.Append(failure switch
+            {
+                null => $"[+]{check} ok\n",
+                _ when onlyWarns => $"[+]{check} warning: {failure}\n",
+                _ => $"[-]{check} failed: {failure}\n",
+            });
         }
 
         if (failed)

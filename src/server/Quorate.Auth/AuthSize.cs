@@ -1,0 +1,23 @@
+using Quorate.Protocol.Authentication;
+
+namespace Quorate.Auth;
+
+/// <summary>Estimates the memory of users and roles in bytes. Each counts twice, as a snapshot loads a second copy.</summary>
+internal static class AuthSize
+{
+    private const int Copies = 2;
+    private const int RecordSize = 400;
+    private const int PermissionSize = 200;
+    private const int GrantSize = 40;
+
+    /// <summary>A name is kept as bytes and as a string.</summary>
+    private const long BytesPerLetter = 3;
+
+    public static long Of(AuthView view) => view.Users.Values.Sum(Of) + view.Roles.Values.Sum(Of);
+
+    public static long Of(User? user) => user is null ? 0 : Copies * (RecordSize + (BytesPerLetter * user.Name.Length)
+        + user.Password.Length + user.Roles.Sum(role => GrantSize + (BytesPerLetter * role.Length)));
+
+    public static long Of(Role? role) => role is null ? 0 : Copies * (RecordSize + (BytesPerLetter * role.Name.Length)
+        + role.KeyPermission.Sum(each => (long)PermissionSize + each.Key.Length + each.RangeEnd.Length));
+}

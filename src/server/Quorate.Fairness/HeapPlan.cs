@@ -1,0 +1,97 @@
+namespace Quorate.Fairness;
+
+/// <summary>
+/// Divides the heap of a member. Each <see cref="HeapPart"/> reports what it holds, and may take a share of what the parts before
+/// it leave free. So the parts together fit, and buffers shrink as the data grows. The data cannot give way, and has a limit that
+/// leaves the least room in which the member can still work. It is thread-safe.
+/// </summary>
+/// <remarks>
+/// Sizes are counted and not measured, because the collector's figures include garbage, and the objects of a hosting program.
+/// </remarks>
+/// <param name="heap">Returns the limit of the heap in bytes; null for that of this process.</param>
+/// <param name="memory">The size of a container for which to size the buffers, in bytes; 0 for the actual one.</param>
+internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
+{
+    private const long MiB = 1 << 20;
+
+    /// <summary>What an idle member holds, and the collector's own tables.</summary>
+    private const long BaseBytes = 12 * MiB;
+
+    private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapPart.Events + 1];
+
+    public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
+
+    /// <summary>The heap for which buffers are sized.</summary>
+    public long BufferHeap => memory > 0 ? Math.Min(Heap, Math.Max(memory, 128 * MiB) / 4 * 3) : Heap;
+
+    /// <summary>The bytes of keys, leases, users and roles.</summary>
+    public long DataBytes => SizeBefore(HeapPart.Tokens);
+
+    /// <summary>
+    /// How much data this member can hold. Many connections, streams or tokens lower it, because they cannot give way either.
+    /// They only ever get a share of the room, so they cannot push the limit below the data unless it is near already.
+    /// </summary>
+    public long DataLimit => Math.Max(Heap / 6, Usable
+        - Math.Max(WorkingRoom, SizeBefore(HeapPart.Calls, from: HeapPart.Tokens) + LastingCalls + (WorkingRoom / 2)));
+
+    /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
+    public Func<long> StreamBytes { get; set; } = () => 0;
+
+    /// <summary>The lowest <see cref="DataLimit"/> of the other voters.</summary>
+    public long PeerLimit { get; set; } = long.MaxValue;
+
+    /// <summary>How much data this member and all voters can hold.</summary>
+    public long ClusterLimit => Math.Min(DataLimit, PeerLimit);
+
+    /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>
+    public double Fullness => (double)DataBytes / ClusterLimit;
+
+    /// <summary>The memory outside the heap in which rows are sorted for a new index: below a tenth of a container.</summary>
+    public long SortingBytes => Math.Max(Heap / 16, (Heap / 8) - (6 * MiB));
+
+    /// <summary>What all parts may hold together. The collector needs the rest to work in.</summary>
+    private long Usable => (Heap / 20 * 17) - BaseBytes;
+
+    /// <summary>What the data leaves for all other parts.</summary>
+    private long WorkingRoom => (8 * MiB) + (Heap / 24);
+
+    /// <summary>The calls that do not end by themselves. The budget counts one half of each watcher.</summary>
+    private long LastingCalls => StreamBytes() + SizeOf(HeapPart.Watchers);
+
+    /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
+    public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;
+
+    public long SizeOf(HeapPart part) => _sizes[(int)part]?.Invoke() ?? 0;
+
+    /// <summary>Returns the bytes that the earlier parts leave free.</summary>
+    public long RoomFor(HeapPart part) => Usable - SizeBefore(part);
+
+    /// <summary>
+    /// Returns the bytes that a part may hold now: a share of its room, but enough to make progress, and no more than is useful.
+    /// </summary>
+    public long LimitOf(HeapPart part) => part switch
+    {
+        HeapPart.Tokens => Between(2 * MiB, RoomFor(part) / 3, BufferHeap / 8),
+
+        // Streams and watchers that came first cannot give way to connections.
+        HeapPart.Connections => (RoomFor(part) - SizeOf(HeapPart.Watchers) - LastingCalls - (WorkingRoom / 2)) / 9 * 8,
+        HeapPart.Calls => RoomFor(part) / 3 * 2,
+        HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
+        HeapPart.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
+        HeapPart.OldStates or HeapPart.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / 6),
+        _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
+    };
+
+    private static long Between(long least, long share, long most) => Math.Max(least, Math.Min(share, most));
+
+    private long SizeBefore(HeapPart end, HeapPart from = HeapPart.Keys)
+    {
+        long size = 0;
+        for (HeapPart part = from; part < end; part++)
+        {
+            size += SizeOf(part);
+        }
+
+        return size;
+    }
+}

@@ -1,0 +1,144 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>
+/// The writer's side of the B+tree of histories. It has the keys that are in no packed run, and those for which their run's count
+/// of live keys has been wrong. It is copied on write, so a <see cref="Root"/> of an earlier epoch never changes.
+/// </summary>
+internal sealed class HistoryTree
+{
+    public KeyNode Root { get; private set; } = new(isLeaf: true, 0);
+
+    /// <summary>Must be increased whenever <see cref="Root"/> is published.</summary>
+    public long Epoch { get; set; }
+
+    public long CopiedNodes { get; private set; }
+
+    /// <summary>Adds a number to the surplus of all nodes on the path to a key.</summary>
+    public void Count(byte[] key, int change)
+    {
+        if (change == 0)
+        {
+            return;
+        }
+
+        Root = Own(Root);
+        KeyNode node = Root;
+        node.Surplus += change;
+        while (!node.IsLeaf)
+        {
+            node = OwnChild(node, node.ChildOf(key));
+            node.Surplus += change;
+        }
+    }
+
+    public void Replace(KeyHistory history)
+    {
+        Root = Own(Root);
+        KeyNode node = Root;
+        while (!node.IsLeaf)
+        {
+            node = OwnChild(node, node.ChildOf(history.Key));
+        }
+
+        node.Items[node.LowerBound(history.Key)] = history;
+    }
+
+    /// <summary>Adds a history without counting its surplus.</summary>
+    public void Insert(KeyHistory history)
+    {
+        byte[] key = history.Key;
+        history.IsInTree = true;
+        Root = Own(Root);
+        if (Root.Count == KeyNode.Fanout)
+        {
+            var root = new KeyNode(isLeaf: false, Epoch) { Surplus = Root.Surplus, Size = Root.Size };
+            root.Insert(0, Root.Keys[0], Root);
+            root.Split(0, Epoch);
+            Root = root;
+        }
+
+        KeyNode node = Root;
+        while (!node.IsLeaf)
+        {
+            int index = node.ChildOf(key);
+            KeyNode child = OwnChild(node, index);
+            if (child.Count == KeyNode.Fanout)
+            {
+                node.Split(index, Epoch);
+                if (key.AsSpan().SequenceCompareTo(node.Keys[index + 1]) >= 0)
+                {
+                    index++;
+                    child = (KeyNode)node.Items[index]!;
+                }
+            }
+
+            if (index == 0 && key.AsSpan().SequenceCompareTo(node.Keys[0]) < 0)
+            {
+                node.Keys[0] = key;
+            }
+
+            node.Size++;
+            node = child;
+        }
+
+        node.Size++;
+        node.Insert(node.LowerBound(key), key, history);
+    }
+
+    /// <param name="surplus">The surplus of the removed history.</param>
+    public void Remove(byte[] key, int surplus)
+    {
+        Root = Own(Root);
+        var path = new Stack<(KeyNode Node, int Index)>();
+        KeyNode node = Root;
+        node.Surplus -= surplus;
+        node.Size--;
+        while (!node.IsLeaf)
+        {
+            int index = node.ChildOf(key);
+            path.Push((node, index));
+            node = OwnChild(node, index);
+            node.Surplus -= surplus;
+            node.Size--;
+        }
+
+        node.RemoveAt(node.LowerBound(key));
+        while (path.TryPop(out (KeyNode Node, int Index) parent))
+        {
+            if (node.Count == 0)
+            {
+                parent.Node.RemoveAt(parent.Index);
+            }
+            else if (node.Count < KeyNode.Fanout / 4)
+            {
+                parent.Node.JoinSmall(parent.Index, Own);
+                parent.Node.JoinSmall(parent.Index - 1, Own);
+            }
+
+            node = parent.Node;
+        }
+
+        while (!Root.IsLeaf && Root.Count <= 1)
+        {
+            Root = Root.Count == 0 ? new KeyNode(isLeaf: true, Epoch) : (KeyNode)Root.Items[0]!;
+        }
+    }
+
+    private KeyNode Own(KeyNode node)
+    {
+        if (node.Epoch == Epoch)
+        {
+            return node;
+        }
+
+        CopiedNodes++;
+        return node.Copy(Epoch);
+    }
+
+    private KeyNode OwnChild(KeyNode node, int index)
+    {
+        KeyNode child = Own((KeyNode)node.Items[index]!);
+        node.Items[index] = child;
+        return child;
+    }
+}

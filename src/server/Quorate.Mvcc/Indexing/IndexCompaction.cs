@@ -1,0 +1,98 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>Removes what a compaction does not keep from the index, in steps between other changes.</summary>
+/// <remarks>
+/// Keys move between runs and histories meanwhile, so the order matters. It first visits all runs. Whatever is packed from then
+/// on loses its obsolete revisions too, so afterwards no run has any, and none can pass them on to a new history. The visit to
+/// the histories therefore finds all that remain. Each step begins in the newest view: one view would keep all that is replaced.
+/// </remarks>
+internal sealed class IndexCompaction
+{
+    private readonly KeyIndex _index;
+    private readonly IndexPacker _packer;
+    private readonly long _revision;
+    private readonly double? _leastSaving;
+
+    /// <summary>The steps left for packing. Without a limit, a client that adds keys quickly could prolong it for ever.</summary>
+    private long _packingSteps;
+
+    private byte[]? _nextRun = [];
+    private (byte[] Key, bool IsInRun)? _nextHistory = ([], false);
+
+    public IndexCompaction(KeyIndex index, IndexPacker packer, long revision)
+    {
+        (_index, _packer, _revision, _leastSaving) = (index, packer, revision, packer.IsTight ? 0 : null);
+        long needed = 1 + index.Published.Packed.RunCount + (index.HistoryCount / IndexPacker.MaxPacked)
+            + (index.HistoryBytes / PackedRunBuilder.MaxBytes);
+        _packingSteps = _leastSaving is not null || packer.HasManyHistories ? 2 * needed : 0;
+        packer.Compacted = revision;
+        index.BeginCompaction();
+    }
+
+    /// <summary>Compacts a run or some histories. Returns false after the last. The caller must publish each step.</summary>
+    public bool Step(int histories)
+    {
+        if (_packer.MustPause || CompactRun() || CompactHistories(histories))
+        {
+            return true;
+        }
+
+        _index.EndCompaction();
+        _packer.EndPass();
+        return false;
+    }
+
+    /// <summary>Returns false if no run was left.</summary>
+    private bool CompactRun()
+    {
+        if (_nextRun is null)
+        {
+            return false;
+        }
+
+        if (_packingSteps-- > 0)
+        {
+            _nextRun = _packer.Step(_nextRun, _leastSaving);
+            return true;
+        }
+
+        PackedKeys runs = _index.Published.Packed;
+        int number = runs.RunOf(_nextRun);
+        while (number < runs.RunCount && runs[number].CompactableAt > _revision)
+        {
+            number++;
+        }
+
+        _nextRun = runs.FirstOf(number + 1);
+        if (number < runs.RunCount)
+        {
+            _packer.Step(runs[number].First, _leastSaving);
+        }
+
+        return number < runs.RunCount;
+    }
+
+    /// <summary>Returns false after the last history.</summary>
+    private bool CompactHistories(int count)
+    {
+        (byte[] from, bool isInRun) = _nextHistory!.Value;
+        _nextHistory = null;
+        long bytes = 0;
+        foreach ((KeyHistory history, bool inRun) in _index.Published.Histories(from, isInRun))
+        {
+            if (count <= 0 || bytes >= PackedRunBuilder.MaxBytes)
+            {
+                _nextHistory = (history.Key, inRun);
+                break;
+            }
+
+            // Later keys do not count toward the step, or it could never end while a client creates keys quickly.
+            (count, bytes) = history.Oldest.Main <= _revision ? (count - 1, bytes + history.Size) : (count, bytes);
+
+            // This step may have replaced the history already, when it met it in the tree.
+            _index.Compact(inRun && history.IsInTree ? _index.GetOrAdd(history.Key) : history, _revision);
+        }
+
+        return _nextHistory is not null;
+    }
+}

@@ -1,0 +1,184 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>
+/// Moves histories into packed runs, one run per step, in passes over the whole index. While memory is ample, it packs only keys
+/// with one revision, because the others will probably change again. Only the writer of the index uses it.
+/// </summary>
+/// <param name="leastHistories">The number of histories from which on a pass is worthwhile.</param>
+/// <param name="runLength">The maximum number of keys in a run.</param>
+internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int runLength = PackedRunBuilder.MaxKeys)
+{
+    /// <summary>The maximum number of histories that a step takes from the tree.</summary>
+    public const int MaxPacked = 1024;
+
+    /// <summary>The maximum number of histories that a step visits there.</summary>
+    private const int MaxSeen = 4096;
+
+    /// <summary>The number of changes between two steps. A step takes a few hundred microseconds.</summary>
+    private const int ChangesPerStep = 64;
+
+    /// <summary>The same beyond <see cref="Urgent"/>. The shorter a pass is, the fewer histories pile up behind it.</summary>
+    private const int ChangesPerUrgentStep = 16;
+
+    private const int MaxStepsInARow = 16;
+    private const double MinSaving = 0.15;
+    private const double Tight = 0.5;
+    private const double Urgent = 0.75;
+
+    private readonly Revision[] _kept = new Revision[PackedRunBuilder.MaxRevisions];
+
+    /// <summary>The histories that the last pass has left.</summary>
+    private (long Count, long Bytes) _left = (index.HistoryCount, index.HistoryBytes);
+
+    /// <summary>Where the running pass continues; null if there is none.</summary>
+    private byte[]? _next;
+
+    private bool _isThorough;
+    private int _credit;
+
+    /// <summary>Returns the share of its memory limit that the store takes.</summary>
+    public Func<double> Fullness { get; set; } = () => 0;
+
+    /// <summary>Returns whether replaced runs would stay in memory now, so that a step would take more than it frees.</summary>
+    public Func<bool> AreRunsHeld { get; set; } = () => false;
+
+    /// <summary>The revision of the last compaction. Steps leave out what it has removed.</summary>
+    public long Compacted { get; set; } = -1;
+
+    public bool IsTight => Fullness() > Tight;
+
+    public bool MustPause => IsTight && AreRunsHeld();
+
+    public bool HasManyHistories => index.HistoryCount >= Math.Max(leastHistories, index.Published.Packed.Count / 16);
+
+    /// <summary>Runs the steps that are due, and publishes them. The writer calls it at the end of each revision.</summary>
+    /// <param name="changes">The number of keys that were changed.</param>
+    public void Pack(int changes, long revision)
+    {
+        int before = _credit;
+        _credit += changes;
+        if (_credit / ChangesPerUrgentStep == before / ChangesPerUrgentStep)
+        {
+            return;
+        }
+
+        double fullness = Fullness();
+        int steps = _credit / (fullness > Urgent ? ChangesPerUrgentStep : ChangesPerStep);
+        _credit = steps > 0 ? 0 : _credit;
+        bool hasGrown = index.HistoryBytes - _left.Bytes >= Math.Max(128L * leastHistories, index.Bytes / 64);
+        if (_next is null && (fullness > Tight ? hasGrown : index.HistoryCount >= 2 * _left.Count && HasManyHistories))
+        {
+            (_next, _isThorough) = ([], false);
+        }
+
+        _isThorough |= fullness > Tight;
+        for (steps = Math.Min(steps, _isThorough ? MaxStepsInARow : 1); steps > 0 && _next is not null && !MustPause; steps--)
+        {
+            _next = Step(_next, _isThorough ? Math.Max(1 - fullness, MinSaving) : null);
+            index.Publish(revision);
+            if (_next is null)
+            {
+                EndPass();
+            }
+        }
+    }
+
+    /// <summary>Records that the present histories need no pass.</summary>
+    public void EndPass() => _left = (index.HistoryCount, index.HistoryBytes);
+
+    /// <summary>Packs and compacts the run of a key. Returns the key from which to continue, or null at the end.</summary>
+    /// <param name="leastSaving">
+    /// Null while memory is ample. Otherwise the step also packs keys with several revisions, if that saves this share of the
+    /// run's size. Passes then follow each other closely, and would else copy whole runs for a few keys.
+    /// </param>
+    public byte[]? Step(byte[] from, double? leastSaving)
+    {
+        bool isThorough = leastSaving is not null;
+        KeyIndexView view = index.Working;
+        int number = view.Packed.RunOf(from), seen = 0;
+        PackedRun? old = number < view.Packed.RunCount ? view.Packed[number] : null;
+        byte[]? end = view.Packed.FirstOf(number + 1), next = end;
+        List<KeyHistory> histories = [];
+        long bytes = 0;
+        foreach (KeyHistory history in view.Changed.Range(from, end))
+        {
+            if (seen++ == MaxSeen || histories.Count == MaxPacked || bytes >= PackedRunBuilder.MaxBytes)
+            {
+                next = history.Key;
+                break;
+            }
+
+            if (CanPack(history, isThorough))
+            {
+                histories.Add(history);
+                bytes += history.Key.Length;
+            }
+        }
+
+        if (old?.CompactableAt <= Compacted || (histories.Count > 0 && (old is null || !isThorough || next != end))
+            || (old is not null && SavingOf(old, histories, isThorough) > old.Size * (leastSaving ?? 1)))
+        {
+            index.Replace(number, Merge(old, histories, bytes, isThorough), histories);
+        }
+
+        return next;
+    }
+
+    /// <param name="histories">Those from the tree, in order. The packed histories of the run are added to the list.</param>
+    /// <param name="bytes">The size of their keys.</param>
+    private IReadOnlyList<PackedRun> Merge(PackedRun? run, List<KeyHistory> histories, long bytes, bool isThorough)
+    {
+        // Equal parts have room to grow. A full run would split off a tiny one at each step.
+        int next = 0, total = histories.Count(history => !history.IsPacked) + (run?.Count ?? 0);
+        bytes += run?.UnpackedBytes ?? 0;
+        int parts = 1 + Math.Max((total - 1) / runLength, (int)(bytes / (PackedRunBuilder.MaxBytes / 2)));
+        var builder = new PackedRunBuilder((total + parts - 1) / parts);
+        foreach (KeyHistory history in histories.ToArray())
+        {
+            CopyUpTo(run?.Keys.LowerBound(history.Key) ?? 0);
+            next += history.IsPacked ? 1 : 0;
+            builder.Add(history.Key, KeptOf(history), history.Created, history.Version);
+        }
+
+        CopyUpTo(run?.Count ?? 0);
+        return builder.Build();
+
+        void CopyUpTo(int end)
+        {
+            for (; next < end; next++)
+            {
+                if (run!.HistoryAt(next) is { IsInTree: false } own && CanPack(own, isThorough))
+                {
+                    builder.Add(own.Key, KeptOf(own), own.Created, own.Version);
+                    histories.Add(own);
+                }
+                else
+                {
+                    builder.Add(run, next, Compacted);
+                }
+            }
+        }
+    }
+
+    /// <summary>Estimates the bytes that packing saves. What is new about a key and its revisions moves into the run.</summary>
+    private long SavingOf(PackedRun run, List<KeyHistory> histories, bool isThorough) =>
+        run.UnusedBytes + histories.Concat(run.OwnHistories.Where(each => CanPack(each, isThorough))).Sum(history =>
+            history.Size - (KeptOf(history).Length * sizeof(ulong)) - (history.IsPacked || KeptOf(history).IsEmpty ? 0
+                : history.Key.Length - history.Key.CommonPrefixLength(run.First)));
+
+    private bool CanPack(KeyHistory history, bool isThorough) =>
+        history.Count - history.FirstKept(Compacted) <= (isThorough ? _kept.Length : 1)
+        && PackedRunBuilder.CanPack(KeptOf(history), history.Created, history.Version);
+
+    /// <summary>The result is valid until the next call.</summary>
+    private Span<Revision> KeptOf(KeyHistory history)
+    {
+        int first = history.FirstKept(Compacted), count = 0;
+        while (history.RevisionAt(first + count) is { } revision)
+        {
+            _kept[count++] = revision;
+        }
+
+        return _kept.AsSpan(0, count);
+    }
+}

@@ -1,0 +1,52 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>A part of an index that is being loaded. Reading frees it, so that it can be merged without a second copy.</summary>
+/// <param name="histories">The keys that are in no run, in order.</param>
+internal sealed class LoadedKeys(Queue<PackedRun> runs, Queue<KeyHistory> histories) : IKeyReader
+{
+    private byte[] _key = [];
+    private int _nextInRun;
+    private KeyEntry _current;
+
+    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _current.KeyLength);
+
+    public bool MoveNext()
+    {
+        if (runs.TryPeek(out PackedRun? run) && _nextInRun == run.Count)
+        {
+            runs.Dequeue();
+            runs.TryPeek(out run);
+            _nextInRun = 0;
+        }
+
+        if (run is not null)
+        {
+            MoveTo(new KeyEntry(run, _nextInRun));
+        }
+
+        if (histories.TryPeek(out KeyHistory? history) && (run is null || Key.SequenceCompareTo(history.Key) > 0))
+        {
+            MoveTo(new KeyEntry(histories.Dequeue()));
+            return true;
+        }
+
+        _nextInRun++;
+        return run is not null;
+    }
+
+    public (long Created, long Version, long? Lease) Read(List<Revision> revisions)
+    {
+        _current.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
+        return (created, version, null);
+    }
+
+    /// <summary>Returns all keys as an index, instead of reading them.</summary>
+    public KeyIndex ToIndex() => new([.. runs], histories);
+
+    private void MoveTo(KeyEntry entry)
+    {
+        _current = entry;
+        _key = entry.KeyLength > _key.Length ? new byte[entry.KeyLength] : _key;
+        entry.CopyKey(_key);
+    }
+}

@@ -1,0 +1,68 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>
+/// Some consecutive deletions of one revision. A small request can delete any number of keys, on all members at once. So the list
+/// refers to the keys in the index, which takes two bytes for a packed one. Rows and events are made from it as they are read.
+/// One thread fills it before others read it.
+/// </summary>
+internal sealed class Tombstones(long revision)
+{
+    /// <summary>For each key its index in <see cref="_packed"/>, or the complement of that in <see cref="_loose"/>.</summary>
+    private readonly List<short> _places = [];
+
+    private readonly List<byte[]> _loose = [];
+    private SortedKeys? _packed;
+
+    public long Revision => revision;
+
+    public int Count => _places.Count;
+
+    /// <summary>The sum of the lengths of the keys.</summary>
+    public long KeyBytes { get; private set; }
+
+    /// <summary>The bytes that the list keeps in memory if the index drops its keys.</summary>
+    public long KeptBytes { get; private set; }
+
+    public byte[] this[int index] => _places[index] is var place && place < 0 ? _loose[~place] : _packed![place];
+
+    /// <summary>Returns false if the key needs another list.</summary>
+    public bool TryAdd(in KeyEntry key)
+    {
+        if (key.Place is not (PackedRun run, int index))
+        {
+            return TryAdd(key.Key);
+        }
+
+        KeptBytes += _packed is null ? run.Keys.MemorySize : 0;
+        if ((_packed ??= run.Keys) != run.Keys)
+        {
+            _places.TrimExcess();
+            return false;
+        }
+
+        _places.Add((short)index);
+        KeyBytes += key.KeyLength;
+        return true;
+    }
+
+    /// <inheritdoc cref="TryAdd(in KeyEntry)"/>
+    public bool TryAdd(byte[] key)
+    {
+        const int ArraySize = 40;
+        if (_loose.Count == PackedRunBuilder.MaxKeys)
+        {
+            return false;
+        }
+
+        if (_loose.Count == 64 && _packed is null)
+        {
+            // Such a list probably becomes full, and doubling it step by step would only leave garbage.
+            _loose.Capacity = _places.Capacity = PackedRunBuilder.MaxKeys;
+        }
+
+        _places.Add((short)~_loose.Count);
+        _loose.Add(key);
+        (KeyBytes, KeptBytes) = (KeyBytes + key.Length, KeptBytes + ArraySize + key.Length);
+        return true;
+    }
+}

@@ -1,0 +1,80 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace Quorate.Mvcc.Leasing;
+
+/// <summary>
+/// A hash table whose memory follows its count closely, in both directions. A single dictionary never shrinks, and needs three
+/// times its size at the moment when it grows. It is not thread-safe.
+/// </summary>
+internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? comparer = null)
+    where TKey : notnull
+{
+    private const int ShardBits = 8;
+
+    /// <summary>A shard keeps this much spare room, so that small ones are not resized at each change.</summary>
+    private const int Slack = 16;
+
+    private readonly Dictionary<TKey, TValue>?[] _shards = new Dictionary<TKey, TValue>?[1 << ShardBits];
+
+    public int Count { get; private set; }
+
+    /// <summary>The entries in no particular order. The table must not change meanwhile.</summary>
+    public IEnumerable<KeyValuePair<TKey, TValue>> All => _shards.Where(shard => shard is not null).SelectMany(shard => shard!);
+
+    public IEnumerable<TValue> Values => All.Select(entry => entry.Value);
+
+    public bool ContainsKey(TKey key) => TryGetValue(key, out _);
+
+    public bool TryGetValue(TKey key, [MaybeNullWhen(false)] out TValue value)
+    {
+        value = default;
+        return ShardOf(key)?.TryGetValue(key, out value) == true;
+    }
+
+    /// <summary>Returns the value for another form of a key, which the comparer must support, or else the default.</summary>
+    public TValue? Find<TOther>(TOther key)
+        where TOther : notnull, allows ref struct =>
+        ShardAt(((IAlternateEqualityComparer<TOther, TKey>)comparer!).GetHashCode(key)) is { } shard
+            && shard.GetAlternateLookup<TOther>().TryGetValue(key, out TValue? value) ? value : default;
+
+    public void Set(TKey key, TValue value)
+    {
+        Dictionary<TKey, TValue> shard = ShardOf(key) ??= new(comparer);
+        int before = shard.Count;
+        if (before >= Slack && before == shard.Capacity)
+        {
+            shard.EnsureCapacity(before + (before / 8));
+        }
+
+        shard[key] = value;
+        Count += shard.Count - before;
+    }
+
+    public bool Remove(TKey key, [MaybeNullWhen(false)] out TValue value)
+    {
+        value = default;
+        if (ShardOf(key) is not { } shard || !shard.Remove(key, out value))
+        {
+            return false;
+        }
+
+        if (shard.Capacity > Slack + (shard.Count * 3 / 2))
+        {
+            shard.TrimExcess();
+        }
+
+        Count--;
+        return true;
+    }
+
+    public void Clear()
+    {
+        Array.Clear(_shards);
+        Count = 0;
+    }
+
+    private ref Dictionary<TKey, TValue>? ShardOf(TKey key) => ref ShardAt(comparer?.GetHashCode(key) ?? key.GetHashCode());
+
+    /// <summary>Fibonacci hashing, which also spreads consecutive numbers.</summary>
+    private ref Dictionary<TKey, TValue>? ShardAt(int hash) => ref _shards[((uint)hash * 0x9E3779B9) >> (32 - ShardBits)];
+}

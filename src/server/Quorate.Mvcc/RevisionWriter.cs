@@ -1,0 +1,73 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+
+namespace Quorate.Mvcc;
+
+/// <summary>Passes the changes of one revision to the database, and collects them for watchers. It is the applier's.</summary>
+internal sealed class RevisionWriter(Backend backend)
+{
+    /// <summary>The room for changes that stays allocated after a large revision.</summary>
+    private const int KeptChanges = 4096;
+
+    /// <summary>
+    /// A revision copies its deleted keys up to about this many bytes, and then uses <see cref="Tombstones"/>. Those keep whole
+    /// runs of the index in memory, which a few keys are not worth.
+    /// </summary>
+    private const int MaxCopiedBytes = 256 << 10;
+
+    private const int CopyOverhead = 200;
+
+    private readonly List<object> _items = [];
+    private Tombstones? _open;
+    private long _copiedBytes;
+
+    /// <summary>The number of changes so far, which is the sub-revision of the next.</summary>
+    public int Count { get; private set; }
+
+    public void Add(long revision, Change change)
+    {
+        Flush();
+        backend.PutRow(revision, Count++, change.IsDelete, change.Row ?? RowCodec.EncodeTombstone(change.Key));
+        _items.Add(change);
+    }
+
+    /// <param name="key">The bytes of the entry's key.</param>
+    public void AddDeletion(long revision, in KeyEntry entry, byte[] key)
+    {
+        if (_copiedBytes < MaxCopiedBytes)
+        {
+            _copiedBytes += CopyOverhead + (2 * key.Length);
+            Add(revision, new Change(key, null, 0));
+            return;
+        }
+
+        while (_open?.TryAdd(entry) != true)
+        {
+            Flush();
+            _open = new Tombstones(revision);
+        }
+
+        Count++;
+    }
+
+    /// <summary>Ends the revision. Only now can readers find all its rows.</summary>
+    public ChangeList Complete()
+    {
+        Flush();
+        var changes = new ChangeList([.. _items], Count);
+        _items.Clear();
+        _items.Capacity = Math.Min(_items.Capacity, KeptChanges);
+        (Count, _copiedBytes) = (0, 0);
+        return changes;
+    }
+
+    private void Flush()
+    {
+        if (_open is not null)
+        {
+            backend.PutRows(_open, Count - _open.Count);
+            _items.Add(_open);
+            _open = null;
+        }
+    }
+}

@@ -1,0 +1,53 @@
+using Quorate.Fairness;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+
+namespace Quorate.Mvcc;
+
+/// <summary>Builds the state of a keyspace from its database.</summary>
+internal static class StoreLoader
+{
+    /// <summary>At most this many bytes of the heap come from each byte of the loader, even if all keys have leases.</summary>
+    private const int Growth = 3;
+
+    /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>
+    /// <param name="makeRoom">Called once, before the new index might no longer fit beside the present data.</param>
+    public static StoreState Load(Backend backend, long compacted, HeapPlan heap, Action<ReadOnlySpan<byte>, long> setLease,
+        Action? makeRoom)
+    {
+        using StoredIndex? stored = backend.DetachStoredIndex();
+        using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
+        long last = stored?.Revision ?? 1, room = Math.Min(loader.MaxBytes, (heap.DataLimit - heap.DataBytes) / Growth);
+        BackendView view = backend.AcquireView();
+        try
+        {
+            view.VisitRows(stored is null ? 0 : last + 1, (main, sub, isTombstone, value) =>
+            {
+                if (makeRoom is not null && loader.Size >= room)
+                {
+                    makeRoom();
+                    makeRoom = null;
+                }
+
+                // "etcdutl snapshot restore --bump-revision" writes a row with an empty key (spec 05 §13.3). Compactions and
+                // hashes treat it like any other row. Clients cannot read it, because every range begins after the empty key.
+                RowParts row = RowCodec.Decode(value);
+                (long created, long version, long lease) = isTombstone ? default : (row.Created, row.Version, row.Lease);
+                loader.Add(row.Key, new Revision(main, (int)sub, isTombstone), created, version, lease);
+                last = Math.Max(last, main);
+                if (stored is not null)
+                {
+                    backend.CountReadRow(value.Length);
+                }
+
+                return true;
+            });
+        }
+        finally
+        {
+            view.Release();
+        }
+
+        return new StoreState(loader.Build()) { Revision = Math.Max(last, compacted), Compacted = compacted };
+    }
+}

@@ -1,0 +1,62 @@
+namespace Quorate.Fairness.Tests;
+
+public sealed class HeapPlanTests
+{
+    private const long MiB = 1 << 20;
+
+    [Theory]
+    [InlineData(96, 0)]
+    [InlineData(96, 0.5)]
+    [InlineData(96, 1)]
+    [InlineData(768, 0)]
+    [InlineData(768, 1)]
+    public void All_parts_at_their_limits_fit_into_the_heap_together(long heap, double fullness)
+    {
+        var plan = new HeapPlan(() => heap * MiB);
+        long sum = Hold(plan, HeapPart.Keys, (long)(fullness * plan.DataLimit));
+
+        foreach (HeapPart part in Enum.GetValues<HeapPart>().Where(part => part is >= HeapPart.Tokens and not HeapPart.Watchers))
+        {
+            sum += Hold(plan, part, plan.LimitOf(part));
+        }
+
+        Assert.InRange(sum / MiB, heap * 2 / 3, heap - 8);
+    }
+
+    [Fact]
+    public void A_flood_of_clients_does_not_stop_writes_but_leaves_less_room_for_data()
+    {
+        var plan = new HeapPlan(() => 96 * MiB);
+        long limit = plan.DataLimit;
+        Hold(plan, HeapPart.Keys, limit / 2);
+
+        Array.ForEach([HeapPart.Tokens, HeapPart.Connections, HeapPart.Calls], part => Hold(plan, part, plan.LimitOf(part)));
+
+        Assert.InRange(plan.DataLimit, plan.DataBytes + MiB, limit * 2 / 3);
+    }
+
+    [Fact]
+    public void A_burst_of_calls_does_not_lower_the_limit_of_the_data()
+    {
+        var plan = new HeapPlan(() => 96 * MiB);
+        long limit = plan.DataLimit;
+
+        Hold(plan, HeapPart.Calls, 32 * MiB);
+
+        Assert.Equal(limit, plan.DataLimit);
+    }
+
+    [Fact]
+    public void A_smaller_planned_memory_shrinks_the_buffers_but_not_the_room_for_data()
+    {
+        HeapPlan whole = new(() => 3072 * MiB), planned = new(() => 3072 * MiB, memory: 128 * MiB);
+
+        Assert.Equal((whole.DataLimit, 16 * MiB), (planned.DataLimit, planned.LimitOf(HeapPart.Events)));
+    }
+
+    private static long Hold(HeapPlan plan, HeapPart part, long bytes)
+    {
+        plan.Register(part, () => bytes);
+        return bytes;
+    }
+}

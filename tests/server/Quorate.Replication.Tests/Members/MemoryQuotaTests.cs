@@ -1,0 +1,129 @@
+using Google.Protobuf;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Tests.Members;
+
+/// <summary>Three voters, of which one follower has memory for 1 MiB of data.</summary>
+public sealed class MemoryQuotaTests
+{
+    private readonly VirtualCluster _cluster = new("a", "b", "c");
+    private VirtualMember? _small;
+    private int _keys;
+
+    public MemoryQuotaTests()
+    {
+        foreach (VirtualMember machine in _cluster.Machines)
+        {
+            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 6 << 20 : 1 << 30 };
+            machine.Start();
+        }
+
+        _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+        _small = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+    }
+
+    private IEnumerable<Concern> Concerns => ((IMember)_cluster.Leader.Running).Verdict.Concerns;
+
+    private bool HasAlarm => _cluster.Leader.Running.Alarms.Count > 0;
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_smallest_voter_stops_writes_at_another_member_until_keys_are_deleted_and_compacted(bool isDown)
+    {
+        if (isDown)
+        {
+            _small!.Crash();
+            _cluster.RunFor(TimeSpan.FromSeconds(5));
+        }
+
+        EtcdException refusal = Fill();
+
+        Assert.Equal(EtcdErrors.NoSpace.Message, refusal.Message);
+        Assert.Contains("more memory", refusal.Advice);
+        Assert.InRange(_keys, 90, 105);
+        Assert.Equal("", _cluster.Get(_cluster.Leader, KeyOf(0)));
+        Assert.Throws<EtcdException>(() => Apply(new() { LeaseGrant = new() { ID = 1, TTL = 60 } }));
+        Assert.Throws<EtcdException>(() => Apply(new() { AuthRoleAdd = new() { Name = "role" } }));
+
+        Apply(new() { DeleteRange = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) } });
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Assert.True(HasAlarm);
+        Apply(new() { Compaction = new() { Revision = _cluster.Leader.Running.Keyspace.Revision } });
+        AssertRecovers();
+    }
+
+    [Fact]
+    public void More_memory_ends_the_refusal()
+    {
+        Fill();
+
+        _small = null;
+
+        AssertRecovers();
+    }
+
+    [Fact]
+    public void Removing_the_smallest_voter_ends_the_refusal()
+    {
+        Fill();
+        ulong id = _small!.Running.Id;
+        _small.Crash();
+
+        _cluster.Wait(_cluster.Leader.Running.RemoveMemberAsync(id, CancellationToken.None));
+
+        AssertRecovers();
+    }
+
+    [Fact]
+    public void An_alarm_that_is_disarmed_too_early_returns()
+    {
+        Fill();
+        AlarmMember alarm = Assert.Single(_cluster.Leader.Running.Alarms);
+
+        Apply(new()
+        {
+            Alarm = new() { Action = AlarmRequest.Types.AlarmAction.Deactivate, MemberID = alarm.MemberID, Alarm = alarm.Alarm },
+        });
+
+        Assert.Throws<EtcdException>(() => Add(1));
+        _cluster.Until(() => HasAlarm);
+    }
+
+    [Theory]
+    [InlineData(60, 0)]
+    [InlineData(85, 1)]
+    public void The_verdict_names_the_smallest_voter_once_before_writes_are_refused(int keys, int warnings)
+    {
+        Add(keys);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+
+        Assert.Equal(Enumerable.Repeat((ConcernKind.MemoryLow, _small!.Running.Id), warnings),
+            Concerns.Select(concern => (concern.Kind, concern.MemberId)));
+    }
+
+    private static string KeyOf(int number) => $"{number}".PadRight(10_000);
+
+    private void Add(int keys) =>
+        Enumerable.Range(0, keys).ToList().ForEach(_ => _cluster.Put(_cluster.Leader, KeyOf(_keys++), ""));
+
+    private EtcdException Fill()
+    {
+        EtcdException refusal = Assert.Throws<EtcdException>(() => Add(200));
+        _cluster.Until(() => HasAlarm);
+        return refusal;
+    }
+
+    private void Apply(InternalRaftRequest request) =>
+        _cluster.Wait(_cluster.Leader.Running.ProposeAsync(request, CancellationToken.None).AsTask());
+
+    private void AssertRecovers()
+    {
+        _cluster.Until(() => !HasAlarm);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Add(1);
+        Assert.DoesNotContain(Concerns, concern => concern.Kind == ConcernKind.MemoryLow);
+    }
+}
