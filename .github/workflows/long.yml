@@ -32,6 +32,7 @@ jobs:
           - fuzzing
           - threads
           - cluster
+          - full-heap
           - backups
           - chaos
           - differential

@@ -55,7 +55,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
     }
 
     /// <summary>Scatters the seed, because neighbouring seeds give related numbers.</summary>
-    private static Random RandomFrom(int seed) =>
+    internal static Random RandomFrom(int seed) =>
         new(BitConverter.ToInt32(SHA256.HashData(BitConverter.GetBytes(seed))));
 
     private async Task RunAsync(Deployment deployment, FaultKind[] kinds)

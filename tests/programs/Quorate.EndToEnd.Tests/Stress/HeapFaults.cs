@@ -17,7 +17,7 @@ internal static class HeapFaults
     private const int SmallHeap = 48;
 
     /// <summary>The preface of HTTP/2 and an empty SETTINGS frame.</summary>
-    private static readonly byte[] s_greeting = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0];
+    public static byte[] Greeting { get; } = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0];
 
     /// <summary>Deletes many keys at once, while a slow client watches them through hundreds of nested prefixes.</summary>
     public static Task DeleteWatchedKeysAsync(Trial trial) => OnSmallHeapAsync(trial, FillAndDeleteAsync);
@@ -100,7 +100,7 @@ internal static class HeapFaults
                 Stream stream = await NamespaceSockets.ConnectAsync(trial.Victim.Host.NetworkNamespace!,
                     new DnsEndPoint(url.Host, url.Port), limit.Token);
                 open.Add(stream);
-                await stream.WriteAsync(s_greeting, limit.Token);
+                await stream.WriteAsync(Greeting, limit.Token);
                 return !awaitsAnswer || await stream.ReadAsync(new byte[1], limit.Token) > 0;
             }
             catch (Exception error) when (error is IOException or SocketException or OperationCanceledException)

@@ -1,0 +1,152 @@
+using System.Diagnostics;
+using Grpc.Core;
+using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Protocol;
+
+namespace Quorate.EndToEnd.Tests.Stress.Heaps;
+
+/// <summary>
+/// Grows one thing until the cluster refuses writes, and then does all maintenance. Consecutive seeds take the
+/// <see cref="Growth.Kinds"/> in turn. QUORATE_FIRST_SEED and QUORATE_SEEDS select them, and QUORATE_CONTAINER_MIB the memory.
+/// </summary>
+[Interop]
+[Collection(typeof(RunsAlone))]
+public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDisposable
+{
+    private readonly SmallCluster _cluster = new((ClusterStressTests.Setting("QUORATE_CONTAINER_MIB") ?? 128L) << 20);
+    private readonly Stopwatch _clock = Stopwatch.StartNew();
+
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(ClusterStressTests.Setting("QUORATE_FIRST_SEED") ?? 0,
+        ClusterStressTests.Setting("QUORATE_SEEDS") ?? TestSize.Of(2, Growth.Kinds.Count))];
+
+    private static RangeRequest AllKeys =>
+        new() { Key = Endpoint.Bytes(Growth.Prefix), RangeEnd = Endpoint.EndOf(Growth.Prefix) };
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [MemberData(nameof(Seeds))]
+    public async Task A_cluster_whose_memory_is_full_survives_all_maintenance_and_takes_writes_after_a_deletion(int seed)
+    {
+        Random random = ClusterStressTests.RandomFrom(seed);
+        await _cluster.StartAsync();
+        ClusterMember[] members = [.. _cluster.Members];
+        random.Shuffle(members);
+        Host host = members[0].Host;
+        (string kind, Func<Growth, Task> fill) = Growth.Kinds[seed % Growth.Kinds.Count];
+        var growth = new Growth(_cluster, random);
+        using (growth)
+        {
+            await StepAsync(kind, () => fill(growth));
+        }
+
+        RangeResponse full = await CountAsync();
+        output.WriteLine($"choices [{string.Join(", ", growth.Choices)}]: {full.Count} keys, {growth.Leases} leases");
+        await StepAsync("restart", async () =>
+        {
+            await Task.WhenAll(members.Select(member => _cluster.StopAsync(member, kills: random.Next(2) == 0)));
+            Array.ForEach(members, member => member.Restart());
+            Assert.Equal(full.Count, (await CountAsync()).Count);
+        });
+        await StepAsync("snapshot", () => SendSnapshotAsync(members[1], host));
+        await StepAsync("replacement", async () =>
+        {
+            await _cluster.ReplaceAsync(members[2], host);
+            Assert.Equal(full.Count, (await CountAsync()).Count);
+        });
+        await StepAsync("backup", () => _cluster.BackUpAsync(full.Header.Revision));
+        await StepAsync("compaction", () => CompactAsync(host, 1 + random.NextInt64(full.Header.Revision)));
+        await StepAsync("defragmentation",
+            () => _cluster.RequireAsync(host, async calls => await calls.Maintenance.DefragmentAsync(new())));
+        await StepAsync("deletion", () => DeleteAsync(host, growth, pageSize: random.Next(3) == 0 ? 1000 : null));
+        RangeResponse empty = await CountAsync();
+        Assert.Equal(0, empty.Count);
+        await StepAsync("late watcher", () => WatchDeletionAsync(members[1].Host, full));
+        await StepAsync("backup", () => _cluster.BackUpAsync(empty.Header.Revision));
+        await StepAsync("compaction", () => CompactAsync(host, empty.Header.Revision));
+        await StepAsync("write",
+            () => _cluster.RequireAsync(_cluster.Proxy, async calls => await calls.Kv.PutAsync(new() { Key = AllKeys.Key })));
+        Assert.Equal(1, (await CountAsync()).Count);
+    }
+
+    private async Task StepAsync(string name, Func<Task> step)
+    {
+        output.WriteLine($"{_clock.Elapsed.TotalSeconds:f0} s: {name}");
+        await step();
+        _cluster.AssertRunning();
+    }
+
+    /// <summary>Counts the keys, once all members agree on them.</summary>
+    private async Task<RangeResponse> CountAsync()
+    {
+        List<RangeResponse> all = [];
+        foreach (ClusterMember member in _cluster.Members)
+        {
+            await _cluster.RequireAsync(member.Host,
+                async calls => all.Add(await calls.Kv.RangeAsync(new RangeRequest(AllKeys) { CountOnly = true })));
+        }
+
+        Assert.Single(all.Select(response => (response.Count, response.Header.Revision)).Distinct());
+        return all[0];
+    }
+
+    /// <summary>A stopped member misses more entries than the others keep, so it loads a second index beside its own.</summary>
+    private async Task SendSnapshotAsync(ClusterMember member, Host other)
+    {
+        await _cluster.StopAsync(member, kills: true);
+        var nothing = new DeleteRangeRequest { Key = Endpoint.Bytes(new string('x', (int)(_cluster.Memory / 2000))) };
+        await _cluster.RequireAsync(other, calls => Growth.RepeatAsync(300, async _ => await calls.Kv.DeleteRangeAsync(nothing)));
+        member.Restart();
+        await CountAsync();
+        Assert.Contains("applying snapshot", member.Program!.Output);
+    }
+
+    private Task CompactAsync(Host host, long revision) => _cluster.RequireAsync(host, async calls =>
+    {
+        try
+        {
+            await calls.Kv.CompactAsync(new() { Revision = revision, Physical = true });
+        }
+        catch (RpcException error) when (error.Status.Detail == EtcdErrors.Compacted.Message)
+        {
+            // An earlier attempt has done it.
+        }
+    });
+
+    private Task DeleteAsync(Host host, Growth growth, int? pageSize) => _cluster.RequireAsync(host, async calls =>
+    {
+        // This watcher never reads its events.
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = calls.Watches.Watch();
+        await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
+        await stream.ResponseStream.MoveNext();
+        await Growth.RepeatAsync(growth.Leases,
+            number => Growth.AllowRepetitionAsync(calls.Leases.LeaseRevokeAsync(new() { ID = 1 + number })));
+        foreach (string name in growth.Names)
+        {
+            await Growth.AllowRepetitionAsync(calls.Auth.UserDeleteAsync(new() { Name = name }));
+            await Growth.AllowRepetitionAsync(calls.Auth.RoleDeleteAsync(new() { Role = name }));
+        }
+
+        var rest = new RangeRequest(AllKeys) { KeysOnly = true, Limit = pageSize ?? 0 };
+        while (pageSize is not null && await calls.Kv.RangeAsync(rest) is { More: true } page)
+        {
+            await calls.Kv.DeleteRangeAsync(new() { Key = rest.Key, RangeEnd = rest.Key = page.Kvs[^1].Key });
+        }
+
+        await calls.Kv.DeleteRangeAsync(new() { Key = rest.Key, RangeEnd = rest.RangeEnd });
+    });
+
+    private Task WatchDeletionAsync(Host host, RangeResponse full) => _cluster.RequireAsync(host, async calls =>
+    {
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = calls.Watches.Watch();
+        var watch = new WatchCreateRequest { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd, Fragment = true };
+        await stream.RequestStream.WriteAsync(new() { CreateRequest = new(watch) { StartRevision = full.Header.Revision + 1 } });
+        long events = 0;
+        while (events < full.Count && await stream.ResponseStream.MoveNext() && !stream.ResponseStream.Current.Canceled)
+        {
+            events += stream.ResponseStream.Current.Events.Count;
+        }
+
+        Assert.Equal(full.Count, events);
+    });
+}
