@@ -31,7 +31,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     /// How much data this member can hold. Many connections, streams or tokens lower it, because they cannot give way either.
     /// They only ever get a share of the room, so they cannot push the limit below the data unless it is near already.
     /// </summary>
-    public long DataLimit => Math.Max(Heap / 6, Usable
+    public long DataLimit => Math.Max(Heap / 12, Usable
         - Math.Max(WorkingRoom, SizeBefore(HeapPart.Calls, from: HeapPart.Tokens) + LastingCalls + (WorkingRoom / 2)));
 
     /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
@@ -55,8 +55,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     /// <summary>What the data leaves for all other parts.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
-    /// <summary>The calls that do not end by themselves. The budget counts one half of each watcher.</summary>
-    private long LastingCalls => StreamBytes() + SizeOf(HeapPart.Watchers);
+    /// <summary>What calls hold for good: streams, the budget's half of the watchers, and their routes in the hub.</summary>
+    public long LastingCalls => StreamBytes() + (SizeOf(HeapPart.Watchers) / 2 * 3);
 
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
     public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;

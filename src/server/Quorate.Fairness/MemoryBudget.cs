@@ -24,6 +24,9 @@ internal sealed class MemoryBudget
 
     private readonly Func<long> _limit;
 
+    /// <summary>Returns a limit for new streams that may be lower than <see cref="Limit"/>.</summary>
+    private Func<long> _streamLimit = () => long.MaxValue;
+
     /// <param name="limit">In bytes.</param>
     public MemoryBudget(long limit, TimeProvider time)
         : this(() => limit, time)
@@ -65,7 +68,7 @@ internal sealed class MemoryBudget
     public long CallHeadroom => Limit / 16;
 
     /// <summary>What new streams leave free, so that their caller can still make short calls.</summary>
-    public long StreamHeadroom => Limit / 8;
+    public long StreamHeadroom => (Limit / 8) + Math.Max(0, Limit - _streamLimit());
 
     /// <summary>The size of all reservations in bytes.</summary>
     public long Used => Calls.Used + Queues.Used;
@@ -82,8 +85,14 @@ internal sealed class MemoryBudget
     /// </param>
     public static MemoryBudget Within(HeapPlan heap, long maxRequest)
     {
-        var budget = new MemoryBudget(() => Math.Clamp(heap.LimitOf(HeapPart.Calls), 4 * maxRequest,
-            Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System);
+        long Share() => Math.Max(heap.LimitOf(HeapPart.Calls), 4 * maxRequest);
+
+        // The share falls as the data grows, but streams stay. Other calls must still find room beside them.
+        var budget = new MemoryBudget(() => Math.Min(Math.Max(Share(), heap.LastingCalls + (4 * maxRequest)),
+            Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System)
+        {
+            _streamLimit = Share,
+        };
         heap.Register(HeapPart.Calls, () => budget.Used);
         return budget;
     }

@@ -54,6 +54,19 @@ public sealed class HeapPlanTests
         Assert.Equal((whole.DataLimit, 16 * MiB), (planned.DataLimit, planned.LimitOf(HeapPart.Events)));
     }
 
+    [Fact]
+    public void Calls_find_room_beside_streams_whose_share_the_data_has_taken_but_further_streams_do_not()
+    {
+        var plan = new HeapPlan(() => 96 * MiB) { StreamBytes = () => 20 * MiB };
+        var accounts = new Accounts(FairScheduler.Shared, MemoryBudget.Within(plan, maxRequest: 2 * MiB));
+        Assert.True(accounts.Create().CountCalls().TryAdd(20 * MiB));
+
+        Hold(plan, HeapPart.Keys, plan.DataLimit);
+
+        Assert.False(accounts.Create().CountCalls().TryAdd(MiB, accounts.Budget.StreamHeadroom));
+        Assert.True(accounts.Create().CountCalls().TryAdd(2 * MiB, accounts.Budget.CallHeadroom));
+    }
+
     private static long Hold(HeapPlan plan, HeapPart part, long bytes)
     {
         plan.Register(part, () => bytes);

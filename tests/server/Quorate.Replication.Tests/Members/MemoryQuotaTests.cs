@@ -15,7 +15,7 @@ public sealed class MemoryQuotaTests
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
-            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 6 << 20 : 1 << 30 };
+            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 12 << 20 : 1 << 30 };
             machine.Start();
         }
 
