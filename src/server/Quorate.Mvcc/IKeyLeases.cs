@@ -6,6 +6,9 @@ namespace Quorate.Mvcc;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IKeyLeases
 {
+    /// <summary>Whether a key may have been attached to a lease that does not exist, since the leases were last read.</summary>
+    internal bool MayHaveIgnoredKey => true;
+
     bool Exists(long lease);
 
     /// <summary>Returns the id of the lease that a key is attached to; 0 if there is none.</summary>

@@ -47,7 +47,7 @@ public sealed partial class Keyspace
 
     /// <summary>Returns null if a row may name a lease that does not exist, because the lessor ignores such a key.</summary>
     private Reading.LeaseLookup? LeaseLookupOf(StoreState state) =>
-        _leases is Leasing.Lessor { HasIgnoredKey: false } ? new(state.Index, _leases.LeaseOf) : null;
+        _leases.MayHaveIgnoredKey ? null : new(state.Index, _leases.LeaseOf);
 
     private StoreState Load(Action<ReadOnlySpan<byte>, long> setLease, Action? makeRoom)
     {

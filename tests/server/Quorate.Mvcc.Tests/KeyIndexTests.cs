@@ -121,6 +121,16 @@ public sealed class KeyIndexTests
     }
 
     [Fact]
+    public void A_key_keeps_its_revision_if_a_stored_index_gives_it_the_create_revision_of_a_later_put()
+    {
+        using var loader = new IndexLoader();
+
+        loader.Add("k"u8, new Revision(5, 0, false), created: 9, version: 1);
+
+        Assert.Equal(5, loader.Build().Published.Find("k"u8)!.Value.Newest.Main);
+    }
+
+    [Fact]
     public void Searching_the_key_index_works_with_more_than_2_GiB_of_keys()
     {
         static PackedRun RunOf(byte letter)

@@ -48,7 +48,7 @@ internal sealed class PackedRunBuilder(int length)
         {
             [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue }, { IsTombstone: true }] => true,
             [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue } put] =>
-                version is >= 0 and <= uint.MaxValue && created >= 0 && put.Main - created < uint.MaxValue / 2,
+                version is >= 0 and <= uint.MaxValue && created >= 0 && put.Main - created is >= 0 and < uint.MaxValue / 2,
             _ => false,
         };
     }

@@ -35,6 +35,7 @@ public sealed class Lessor : IKeyLeases
     /// <summary>The number of keys with leases. It changes under the lock, and LeaseOf also reads it without the lock.</summary>
     private int _keyCount;
     private bool _isPrimary;
+    private bool _hasIgnoredKey;
 
     /// <param name="minTtl">The minimum time to live in seconds (1.5 election timeouts). Shorter values are raised to it.</param>
     public Lessor(Backend backend, TimeProvider time, long minTtl)
@@ -59,8 +60,7 @@ public sealed class Lessor : IKeyLeases
     /// <summary>The memory that the leases and their copies of keys need. It takes no lock.</summary>
     internal long Bytes => ((long)_leases.Count * LeaseSize) + _keys.Bytes;
 
-    /// <summary>Whether a key was attached to a lease that does not exist, since the leases were last read.</summary>
-    internal bool HasIgnoredKey { get; private set; }
+    bool IKeyLeases.MayHaveIgnoredKey => _hasIgnoredKey;
 
     public int Count
     {
@@ -405,7 +405,7 @@ public sealed class Lessor : IKeyLeases
         lock (_lock)
         {
             _leases.Clear();
-            (_keys, HasIgnoredKey) = (new LeasedKeys(), false);
+            (_keys, _hasIgnoredKey) = (new LeasedKeys(), false);
             _expiries.Clear();
             Load();
             Owners.KeepOnly(_leases.ContainsKey);
@@ -428,7 +428,7 @@ public sealed class Lessor : IKeyLeases
         }
         else
         {
-            HasIgnoredKey |= id != 0;
+            _hasIgnoredKey |= id != 0;
         }
     }
 

@@ -1,4 +1,3 @@
-using Quorate.Diagnostics.Text;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
@@ -50,12 +49,14 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
         {
             local.Log.Warn("the data fills the memory of a member; raising the NOSPACE alarm", ("data-bytes", _heap.DataBytes),
                 ("limit-bytes", _heap.ClusterLimit), ("remedy", MemoryQuota.Remedy));
-            local.Supervisor.Observe("memory-alarm", _changing = ProposeAsync(AlarmAction.Activate));
+            _changing = ProposeAsync(AlarmAction.Activate);
+            local.Supervisor.Observe("memory-alarm", _changing);
         }
         else if (stores.Alarms.HasNoMemory && fullness < ClearShare && _time.GetElapsedTime(_lastAsked) >= s_askInterval)
         {
             _lastAsked = _time.GetTimestamp();
-            local.Supervisor.Observe("memory-alarm", _changing = EndIfAllHaveRoomAsync());
+            _changing = EndIfAllHaveRoomAsync();
+            local.Supervisor.Observe("memory-alarm", _changing);
         }
     }
 
