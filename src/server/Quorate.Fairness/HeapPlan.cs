@@ -29,10 +29,13 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
 
     /// <summary>
     /// How much data this member can hold. Many connections, streams or tokens lower it, because they cannot give way either.
-    /// They only ever get a share of the room, so they cannot push the limit below the data unless it is near already.
+    /// A flood of them can take most of the headroom, though not all of it unless the data is near its limit already.
     /// </summary>
     public long DataLimit => Math.Max(Heap / 12, Usable
         - Math.Max(WorkingRoom, SizeBefore(HeapPart.Calls, from: HeapPart.Tokens) + LastingCalls + (WorkingRoom / 2)));
+
+    /// <summary>The <see cref="DataLimit"/> without clients.</summary>
+    public long IdleDataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
 
     /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
     public Func<long> StreamBytes { get; set; } = () => 0;

@@ -22,6 +22,9 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     /// <summary>The alarm ends below this share of the limit, so that it does not come and go with each write.</summary>
     private const double ClearShare = 0.95;
 
+    private const string ClientsRemedy = "Its connections and watchers leave less memory than usual: look for a leak with "
+        + "`etcdctl top --by=holder`, or give the members more memory";
+
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);
 
     private readonly HeapPlan _heap = local.Options.Heap;
@@ -66,8 +69,10 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
         string name = local.Cluster.Members.GetValueOrDefault(member)?.Label ?? local.Options.Name;
         string share = stores.Alarms.HasNoMemory && fullness >= ClearShare ? "fill the memory"
             : $"take {fullness * 100:0} % of their memory";
+        long? idle = member == local.Id ? _heap.IdleDataLimit : local.PeerReports.ReportOf(member)?.IdleDataLimit;
+        string remedy = _heap.ClusterLimit < ClearShare * idle ? ClientsRemedy : MemoryQuota.Remedy;
         local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, member,
-            $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {MemoryQuota.Remedy}")]);
+            $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {remedy}")]);
     }
 
     /// <summary>This member's data may be outdated or packed more tightly, so it asks the others.</summary>

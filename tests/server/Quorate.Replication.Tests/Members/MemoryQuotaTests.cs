@@ -10,12 +10,13 @@ public sealed class MemoryQuotaTests
     private readonly VirtualCluster _cluster = new("a", "b", "c");
     private VirtualMember? _small;
     private int _keys;
+    private long _usualHeap = 1 << 30;
 
     public MemoryQuotaTests()
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
-            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 12 << 20 : 1 << 30 };
+            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 12 << 20 : _usualHeap };
             machine.Start();
         }
 
@@ -66,6 +67,20 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
+    public void Clients_lower_the_limit_of_their_member_only_while_it_runs()
+    {
+        (VirtualMember busy, _small, _usualHeap) = (_small!, null, 36 << 20);
+        busy.Running.Options.Heap.StreamBytes = () => 12 << 20;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Fill();
+        Assert.Contains(Concerns, concern => concern.Text.Contains("connections and watchers", StringComparison.Ordinal));
+
+        busy.Crash();
+
+        AssertRecovers();
+    }
+
+    [Fact]
     public void Removing_the_smallest_voter_ends_the_refusal()
     {
         Fill();
@@ -111,7 +126,7 @@ public sealed class MemoryQuotaTests
 
     private EtcdException Fill()
     {
-        EtcdException refusal = Assert.Throws<EtcdException>(() => Add(200));
+        EtcdException refusal = Assert.Throws<EtcdException>(() => Add(400));
         _cluster.Until(() => HasAlarm);
         return refusal;
     }
