@@ -54,7 +54,8 @@ public sealed partial class Keyspace
         long compacted = Math.Max(_compactions.FinishedInDatabase, _compactions.ScheduledInDatabase);
         StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
         state.Packer.Fullness = () => Heap.Fullness;
-        state.Packer.AreRunsHeld = () => _backend.Frozen is { HasLargeDeletion: true } || OldStates.KeepTooMuchOf(Keys);
+        state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
+        state.Packer.HeldByReaders = () => OldStates.ShareOfIndex(Keys);
         return state;
     }
 

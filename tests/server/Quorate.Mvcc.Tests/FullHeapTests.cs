@@ -98,6 +98,28 @@ public sealed class FullHeapTests : IDisposable
     }
 
     [Fact]
+    public void A_compaction_of_scattered_deletions_does_not_copy_the_index_under_a_slow_reader()
+    {
+        Keyspace keys = _ample.Keyspace;
+        Fill(_ample, Enumerable.Range(0, 3 * Keys), lease: 0);
+        _ample.Backend.Commit();
+        keys.Reload();
+        long size = keys.Heap.DataBytes;
+        keys.OldStates.MemoryLimit = () => size / 2;
+        using var read = new Reading.OpenRead(keys.OldStates, keys.BeginRead().View) { Holder = "test", IsScanning = true };
+        read.Register(keys.OldStates);
+
+        Enumerable.Range(0, 3 * Keys / 100).ToList().ForEach(number => Delete(_ample, KeyOf(100 * number), ""));
+        _ample.Compact(keys.Revision);
+
+        Assert.InRange(keys.OldStates.ShareOfIndex(keys.Keys), 0.1, 0.5);
+        Assert.Equal(3 * Keys / 100 * 99, _ample.Read("0", ":").Kvs.Count);
+        read.Dispose();
+        _ample.Compact(_ample.Put(KeyOf(1), "").Header.Revision);
+        Assert.Equal(keys.KeyCount, keys.CountEntries([], null));
+    }
+
+    [Fact]
     public void Leases_and_their_keys_are_counted_until_they_end()
     {
         _full.Leases.Grant(1, 60);

@@ -45,8 +45,10 @@ internal sealed class IndexCompaction
     /// <summary>Returns false if no run was left.</summary>
     private bool CompactRun()
     {
-        if (_nextRun is null)
+        if (_nextRun is null || _packer.SparesReaders)
         {
+            // No read finds an obsolete revision, so those of the remaining runs can wait for the next compaction or packing.
+            _nextRun = null;
             return false;
         }
 

@@ -39,15 +39,22 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// <summary>Returns the share of its memory limit that the store takes.</summary>
     public Func<double> Fullness { get; set; } = () => 0;
 
-    /// <summary>Returns whether replaced runs would stay in memory now, so that a step would take more than it frees.</summary>
-    public Func<bool> AreRunsHeld { get; set; } = () => false;
+    /// <summary>Returns whether a commit still refers to the keys of runs.</summary>
+    public Func<bool> IsCommittingDeletion { get; set; } = () => false;
+
+    /// <summary>Returns what slow readers keep of the index, as a share of the limit at which they are ended.</summary>
+    public Func<double> HeldByReaders { get; set; } = () => 0;
 
     /// <summary>The revision of the last compaction. Steps leave out what it has removed.</summary>
     public long Compacted { get; set; } = -1;
 
     public bool IsTight => Fullness() > Tight;
 
-    public bool MustPause => IsTight && AreRunsHeld();
+    /// <summary>Whether replaced runs would briefly stay in a heap that has no room for them.</summary>
+    public bool MustPause => IsTight && (IsCommittingDeletion() || (Fullness() > Urgent && HeldByReaders() > 1));
+
+    /// <summary>Whether further steps would soon end a slow reader, for memory that is not needed yet.</summary>
+    public bool SparesReaders => Fullness() <= Urgent && HeldByReaders() > 1.0 / 3;
 
     public bool HasManyHistories => index.HistoryCount >= Math.Max(leastHistories, index.Published.Packed.Count / 16);
 
@@ -72,7 +79,8 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         }
 
         _isThorough |= fullness > Tight;
-        for (steps = Math.Min(steps, _isThorough ? MaxStepsInARow : 1); steps > 0 && _next is not null && !MustPause; steps--)
+        steps = Math.Min(steps, _isThorough ? MaxStepsInARow : 1);
+        while (steps-- > 0 && _next is not null && !MustPause && !(_isThorough && SparesReaders))
         {
             _next = Step(_next, _isThorough ? Math.Max(1 - fullness, MinSaving) : null);
             index.Publish(revision);

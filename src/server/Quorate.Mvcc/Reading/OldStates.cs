@@ -76,9 +76,9 @@ internal sealed class OldStates(Func<StateView> beginRead)
         }
     }
 
-    /// <summary>Whether old views of the index exceed the limit. The next check then renews or ends their holds.</summary>
-    public bool KeepTooMuchOf(KeyIndexView newest) => Holds() is [_, ..] holds
-        && IndexGarbage.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(), newest) > MemoryLimit();
+    /// <summary>Returns the share of the limit that old views of the index take. Above 1, a check renews or ends them.</summary>
+    public double ShareOfIndex(KeyIndexView newest) => Holds() is not [_, ..] holds ? 0
+        : (double)IndexGarbage.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(), newest) / MemoryLimit();
 
     /// <summary>Ends all holds of the key index, because the index of a snapshot needs its memory.</summary>
     public void EndReadsOfIndex()
