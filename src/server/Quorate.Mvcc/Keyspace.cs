@@ -55,6 +55,9 @@ public sealed partial class Keyspace
     /// <summary>The newest view of the index. It may be empty while a snapshot is installed.</summary>
     internal KeyIndexView Keys => State.Index.Published;
 
+    /// <summary>Whether reads wait for the index of a snapshot.</summary>
+    internal bool IsLoading => State.IsEnding;
+
     /// <summary>Limits what long reads of the store may cost.</summary>
     internal OldStates OldStates { get; }
 

@@ -7,8 +7,8 @@ namespace Quorate.Mvcc;
 /// <summary>Builds the state of a keyspace from its database.</summary>
 internal static class StoreLoader
 {
-    /// <summary>At most this many bytes of the heap come from each byte of the loader, even if all keys have leases.</summary>
-    private const int Growth = 3;
+    /// <summary>In bytes, besides its key: what a lease takes in a growing dictionary until the lessor gets it.</summary>
+    private const int AttachmentSize = 120;
 
     /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>
     /// <param name="makeRoom">Called once, before the new index might no longer fit beside the present data.</param>
@@ -17,13 +17,13 @@ internal static class StoreLoader
     {
         using StoredIndex? stored = backend.DetachStoredIndex();
         using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
-        long last = stored?.Revision ?? 1, room = Math.Min(loader.MaxBytes, (heap.DataLimit - heap.DataBytes) / Growth);
+        long last = stored?.Revision ?? 1, room = heap.DataLimit - heap.DataBytes;
         BackendView view = backend.AcquireView();
         try
         {
             view.VisitRows(stored is null ? 0 : last + 1, (main, sub, isTombstone, value) =>
             {
-                if (makeRoom is not null && loader.Size >= room)
+                if (makeRoom is not null && loader.Size / 4 * 5 >= room)
                 {
                     makeRoom();
                     makeRoom = null;
@@ -35,6 +35,7 @@ internal static class StoreLoader
                 (long created, long version, long lease) = isTombstone ? default : (row.Created, row.Version, row.Lease);
                 loader.Add(row.Key, new Revision(main, (int)sub, isTombstone), created, version, lease);
                 last = Math.Max(last, main);
+                room -= lease != 0 ? AttachmentSize + row.Key.Length : 0;
                 if (stored is not null)
                 {
                     backend.CountReadRow(value.Length);

@@ -16,6 +16,10 @@ internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, OldSta
         {
             leases.Attach(key.ToArray(), lease);
         }
+        else if (lease == 0)
+        {
+            _leaseByKey.GetAlternateLookup<ReadOnlySpan<byte>>().Remove(key);
+        }
         else
         {
             _leaseByKey[key.ToArray()] = lease;

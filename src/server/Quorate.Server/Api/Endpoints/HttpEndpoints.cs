@@ -232,6 +232,9 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 
             case Stall.Disk or Stall.LogOutput or Stall.Progress:
                 return member.Stalls.FirstOrDefault(stall => stall.Part == check && (stall.NeedsRestart || !isLiveness))?.Symptom;
+            case var _ when member.Keyspace.IsLoading:
+                // A restart would only begin the work again.
+                return isLiveness ? null : "loading a snapshot";
             default:
                 // Open a view of the store, as a read does.
                 using (member.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFrom(0), Serializable = true }))
