@@ -221,7 +221,8 @@ public class EtcdCache : IAsyncDisposable
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
-            Lane = isAlone ? WatchLane.CreatePrivate() : WatchLane.Caches,
+            Group = isAlone ? new object() : null,
+            Purpose = WatchPurpose.Cache,
             EndsAfterInterruption = true,
             Interrupted = Interrupt,
         };

@@ -39,7 +39,7 @@ public partial class EtcdClient
     /// </exception>
     public virtual Task<EtcdWatch> StartWatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default) =>
-        EtcdWatch.StartAsync(this, range, options ?? new WatchOptions(), [], cancellation);
+        EtcdWatch.StartAsync(this, range, options ?? new WatchOptions(), present: null, cancellation);
 
     /// <summary>
     /// Reads a range and then watches it. The watch begins directly after the revision that was read, so no change is missed.
@@ -87,7 +87,8 @@ public partial class EtcdClient
     {
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
-            Lane = follows ? WatchLane.Locks : WatchLane.Of(options),
+            Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
+            Group = !follows && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchContinuity(this, range),
             EndsAfterInterruption = follows,

@@ -18,12 +18,13 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
     {
     }
 
-    private EtcdWatch(EtcdClient client, KeyRange range, WatchOptions options, IReadOnlyList<EtcdPair> present)
+    private EtcdWatch(EtcdClient client, KeyRange range, WatchOptions options, IReadOnlyList<EtcdPair>? present)
     {
-        (Present, _withProgress) = (present, options.WithProgress);
+        (Present, _withProgress) = (present ?? [], options.WithProgress);
         _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token)
         {
-            Lane = WatchLane.Of(options),
+            Purpose = WatchPurpose.Events,
+            Group = present is null && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
             Continuity = new WatchContinuity(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,
@@ -76,7 +77,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
     }
 
     internal static async Task<EtcdWatch> StartAsync(EtcdClient client, KeyRange range, WatchOptions options,
-        IReadOnlyList<EtcdPair> present, CancellationToken cancellation)
+        IReadOnlyList<EtcdPair>? present, CancellationToken cancellation)
     {
         var watch = new EtcdWatch(client, range, options, present);
         try

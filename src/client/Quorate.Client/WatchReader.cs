@@ -56,10 +56,13 @@ internal sealed class WatchReader : IDisposable
     public bool ReportsCreation { get; set; }
 
     /// <summary>
-    /// The lane whose streams the watch shares. Null gives it a plain stream, which reads nothing ahead, sends nothing by itself
+    /// Decides which streams the watch shares. Null gives it a plain stream, which reads nothing ahead, sends nothing by itself
     /// and passes refusals on. That is for proxies and tools.
     /// </summary>
-    public WatchLane? Lane { get; init; }
+    public WatchPurpose? Purpose { get; init; }
+
+    /// <inheritdoc cref="WatchSubscription.Group"/>
+    public object? Group { get; set; }
 
     /// <summary>The time limit for the start of the watch; null for no limit.</summary>
     public TimeSpan? StartLimit { get; init; }
@@ -68,7 +71,7 @@ internal sealed class WatchReader : IDisposable
     public bool NeedsLeader { get; init; }
 
     /// <summary>
-    /// Whether a watch without a <see cref="Lane"/> uses a member without a leader until any member has one. It can then start,
+    /// Whether a watch without a <see cref="Purpose"/> uses a member without a leader until any member has one. It can then start,
     /// and deliver the history, while the cluster has no quorum.
     /// </summary>
     public bool RunsWithoutLeader { get; init; }
@@ -97,8 +100,8 @@ internal sealed class WatchReader : IDisposable
     /// <summary>The endpoint of the current stream.</summary>
     public Endpoint? Endpoint => _route?.Endpoint;
 
-    /// <summary>The member's revision when it last confirmed the watch.</summary>
-    public long ConfirmedAt { get; private set; }
+    /// <inheritdoc cref="WatchSubscription.ConfirmedAt"/>
+    public long ConfirmedAt => _subscription?.ConfirmedAt ?? 0;
 
     private ClusterConnection Cluster => _client.Connection;
 
@@ -132,11 +135,16 @@ internal sealed class WatchReader : IDisposable
                     continue;
                 }
 
-                if (_subscription?.NextLane is { } lane && !_route!.Connection.IsRetired)
+                if (_subscription is { IsDisplaced: true } && !_route!.Connection.IsRetired)
                 {
-                    // The same connection leads to the same process, so this is no interruption.
+                    // The member has not failed. But a reader that fell behind may have missed a restore behind a load balancer.
                     Close();
-                    await OpenAsync(_route, lane).ConfigureAwait(false);
+                    if (EndsAfterInterruption && Group == WatchSubscription.CatchingUp)
+                    {
+                        Interrupt(refusal: null);
+                    }
+
+                    await OpenAsync(_route).ConfigureAwait(false);
                     continue;
                 }
             }
@@ -186,7 +194,7 @@ internal sealed class WatchReader : IDisposable
     private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync()
     {
         _route = null;
-        if (WasInterrupted && Lane is not null && StartTimeLeft is null)
+        if (WasInterrupted && Purpose is not null && StartTimeLeft is null)
         {
             await _client.Watches.AwaitTurnAsync(_cancellation).ConfigureAwait(false);
         }
@@ -200,15 +208,18 @@ internal sealed class WatchReader : IDisposable
         }
 
         _route = new WatchRoute(endpoint, endpoint.Connection, options);
-        return await OpenAsync(_route, Lane).ConfigureAwait(false);
+        return await OpenAsync(_route).ConfigureAwait(false);
     }
 
-    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route, WatchLane? lane)
+    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route)
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
-        lane = lane is not null && route.Connection.ChoosesWatchIds ? WatchLane.CreatePrivate() : lane;
-        _subscription = lane is null ? null : new WatchSubscription(_client.Watches, route, lane, _failures);
+        _subscription = Purpose is not { } purpose ? null : new WatchSubscription(_client.Watches, route, purpose, _failures)
+        {
+            Group = route.Connection.ChoosesWatchIds ? new object() : Group,
+            IsWaiting = !ReportsCreation,
+        };
         CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 
         // The headers are copied, because interceptors may add to them.
@@ -307,7 +318,7 @@ internal sealed class WatchReader : IDisposable
         if (!response.Created)
         {
             // A shared stream decides itself which of its progress reports hold.
-            if (Lane is null || response.WatchId != SharedWatchStream.AllWatches)
+            if (Purpose is null || response.WatchId != SharedWatchStream.AllWatches)
             {
                 Advance(response);
             }
@@ -316,8 +327,7 @@ internal sealed class WatchReader : IDisposable
         }
 
         // The watch receives the changes after this revision. Remember it now, because the stream may end before the first event.
-        ConfirmedAt = response.Header.Revision;
-        _next = _next == 0 ? ConfirmedAt + 1 : _next;
+        _next = _next == 0 ? response.Header.Revision + 1 : _next;
         Continuity?.Record(response);
         bool isFirst = ReportsCreation;
         ReportsCreation = false;
@@ -366,7 +376,7 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     private async Task<bool> TryOutlastAsync(EtcdException refusal)
     {
-        if (Lane is null || !refusal.Is(ErrorTraits.Shortage))
+        if (Purpose is null || !refusal.Is(ErrorTraits.Shortage))
         {
             return false;
         }
@@ -472,6 +482,6 @@ internal sealed class WatchReader : IDisposable
         }
 
         _stream?.Dispose();
-        (_stream, _subscription) = (null, null);
+        (Group, _stream, _subscription) = (_subscription is null ? Group : _subscription.Group, null, null);
     }
 }

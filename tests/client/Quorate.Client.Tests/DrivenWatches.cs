@@ -33,6 +33,23 @@ internal sealed class DrivenWatches : Watch.WatchBase
             return requests.Current;
         }
 
+        /// <summary>Returns the next request to create or cancel a watch. Refuses empty ranges, as members do.</summary>
+        public async Task<WatchRequest> DropChecksAsync()
+        {
+            while (true)
+            {
+                WatchRequest request = await ReceiveAsync();
+                if (request.CreateRequest is { } create && create.Key == create.RangeEnd)
+                {
+                    await RefuseAsync("mvcc: watcher range is empty");
+                }
+                else if (request.ProgressRequest is null)
+                {
+                    return request;
+                }
+            }
+        }
+
         /// <summary>Confirms the next request, which must create a watch.</summary>
         public async Task<WatchCreateRequest> AcceptAsync(long revision)
         {

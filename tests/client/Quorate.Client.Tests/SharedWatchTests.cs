@@ -51,7 +51,7 @@ public sealed class SharedWatchTests : MemberTests
         await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
         Assert.Equal(written, await slow.SelectMany(batch => batch.Events).Select(change => change.Pair.ModRevision)
             .Take(written.Count).ToListAsync());
-        Assert.Equal(2, _streams.Count);
+        Assert.Equal(await Etcd.PutAsync("k", ""), await batches.MoveNextAsync() ? batches.Current.Revision : 0);
     }
 
     [Fact]
@@ -63,13 +63,30 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
-    public async Task Many_unread_watches_are_cancelled_before_each_has_filled_its_buffer()
+    public async Task Unread_watches_have_one_limit_and_share_a_stream_again_when_they_resume()
     {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 10_000 });
-        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
-        await Etcd.PutAsync("k", new byte[2000]);
-        await Etcd.PutAsync("k", new byte[2000]);
-        await Eventually.HoldsAsync(() => Server.WatcherCount < 100);
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 2000 });
+        EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
+        long written = await Etcd.PutAsync("k", new byte[2000]);
+        await Eventually.HoldsAsync(() => Server.WatcherCount == 0);
+
+        foreach (IAsyncEnumerator<WatchBatch> batches in watches.Select(watch => watch.GetAsyncEnumerator()))
+        {
+            Assert.True(await batches.MoveNextAsync());
+            Assert.Equal(written, batches.Current.Revision);
+        }
+
+        Assert.Equal((2, 100), (_streams.Count, Server.WatcherCount));
+    }
+
+    [Fact]
+    public async Task A_revision_above_MaxReceiveBytes_arrives_in_fragments_and_is_one_batch()
+    {
+        await using var client = new EtcdClient(Counted with { MaxReceiveBytes = 3 << 20 });
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(number => Etcd.PutAsync($"k{number}", new byte[900_000])));
+        await using EtcdWatch watch = await client.StartWatchAsync(KeyRange.Prefix("k"), new() { WithPrevious = true });
+        await Etcd.DeleteAsync(KeyRange.Prefix("k"));
+        Assert.Equal(["k0", "k1", "k2", "k3", "k4"], (await watch.FirstAsync()).Events.Select(change => change.Pair.KeyText));
     }
 
     [Fact]

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
@@ -94,32 +95,101 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_of_a_future_revision_leaves_the_stream_whose_progress_it_stops()
+    public async Task A_watch_that_stops_the_progress_of_its_stream_is_rewound_but_gets_no_earlier_event()
     {
-        (DrivenWatches.Stream stream, _) = await OpenAsync(revision: 10);
-        Task<EtcdWatch> reached = StartAsync("reached", revision: 10);
-        await stream.AcceptAsync(9);
-        _ = (await reached).FirstAsync().AsTask();
-        Task<EtcdWatch> starting = StartAsync("future", revision: 11);
-        await stream.AcceptAsync(10);
-        Task<WatchBatch> first = (await starting).FirstAsync().AsTask();
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 12);
+        WatchCreateRequest rewound = (await AdvanceUntilAsync(stream.DropChecksAsync())).CreateRequest;
+        Assert.Equal(10, rewound.StartRevision);
+        await stream.ConfirmAsync(rewound.WatchId, 10);
+        await stream.PutAsync(rewound.WatchId, "first", 11);
+        await stream.PutAsync(rewound.WatchId, "first", 12);
 
-        DrivenWatches.Stream other = await AdvanceUntilAsync(_watches.NextAsync());
-        Assert.Equal(11, (await other.AcceptAsync(10)).StartRevision);
-        await other.PutAsync(1, "future", 11);
-        Assert.Equal(11, (await first).Revision);
+        Assert.Equal(1, (await stream.DropChecksAsync()).CancelRequest.WatchId);
+        Assert.Equal(12, (await watch.FirstAsync()).Revision);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_watch_goes_on_if_its_successor_meets_an_expired_token_or_a_compaction(bool isCompacted)
+    {
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 11);
+        long id = (await AdvanceUntilAsync(stream.DropChecksAsync())).CreateRequest.WatchId;
+        await (isCompacted ? stream.ConfirmAsync(id, 11) : stream.RefuseAsync(EtcdErrors.InvalidAuthToken.Message));
+        await (isCompacted ? stream.SendAsync(new() { WatchId = id, Canceled = true, CompactRevision = 11 }, 0)
+            : Task.CompletedTask);
+
+        await stream.PutAsync(1, "first", 11);
+        Assert.Equal(11, (await watch.FirstAsync()).Revision);
     }
 
     [Fact]
-    public async Task A_stream_that_confirms_nothing_keeps_its_watches_but_holds_up_no_new_one()
+    public async Task A_watch_that_has_caught_up_joins_the_settled_ones_and_repeats_nothing()
     {
-        (DrivenWatches.Stream stalled, EtcdWatch old) = await OpenAsync();
+        (DrivenWatches.Stream settled, _) = await OpenAsync();
+        (DrivenWatches.Stream replay, EtcdWatch watch) = await OpenAsync(revision: 5);
+        await using IAsyncEnumerator<WatchBatch> batches = watch.GetAsyncEnumerator();
+        await replay.PutAsync(1, "first", 7);
+        Assert.Equal(7, await NextAsync());
+        _time.Advance(s_check);
+        await replay.SendAsync(new() { WatchId = -1 }, 10);
+
+        WatchCreateRequest moved = (await settled.DropChecksAsync()).CreateRequest;
+        Assert.Equal(8, moved.StartRevision);
+        await replay.PutAsync(1, "first", 11);
+        Assert.Equal(11, await NextAsync());
+        await settled.ConfirmAsync(moved.WatchId, 11);
+        await settled.PutAsync(moved.WatchId, "first", 11);
+        await settled.PutAsync(moved.WatchId, "first", 12);
+        Assert.Equal(12, await NextAsync());
+        Assert.Equal(1, (await replay.DropChecksAsync()).CancelRequest.WatchId);
+
+        async Task<long> NextAsync() => await batches.MoveNextAsync() ? batches.Current.Revision : 0;
+    }
+
+    [Fact]
+    public async Task A_stream_that_drops_progress_requests_keeps_its_watches_but_gets_no_new_one()
+    {
+        (DrivenWatches.Stream overdue, EtcdWatch old) = await OpenAsync();
+        await AdvanceUntilAsync(overdue.DropChecksAsync());
         Task<EtcdWatch> starting = StartAsync("new");
-        await (await AdvanceUntilAsync(_watches.NextAsync())).AcceptAsync(12);
+        await (await _watches.NextAsync()).AcceptAsync(12);
         Assert.Equal(12, (await starting).Revision);
 
-        await stalled.PutAsync(1, "first", 11);
+        await overdue.PutAsync(1, "first", 11);
         Assert.Equal(11, (await old.FirstAsync()).Revision);
+    }
+
+    [Fact]
+    public async Task A_watch_leaves_a_silent_stream_although_its_connection_responds()
+    {
+        await using EtcdClient patient = _client;
+        _client = new EtcdClient(patient.Options with { ConnectTimeout = TimeSpan.FromSeconds(2) });
+        (_, EtcdWatch watch) = await OpenAsync();
+        _ = watch.FirstAsync().AsTask();
+        Assert.Equal(11, (await (await AdvanceUntilAsync(_watches.NextAsync())).ReceiveAsync()).CreateRequest.StartRevision);
+    }
+
+    [Fact]
+    public async Task Progress_requests_that_find_one_in_flight_share_the_next()
+    {
+        using WatchReader first = NewReader(), second = NewReader();
+        Task created = first.ReadAsync();
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await Task.WhenAll(created, stream.AcceptAsync(10));
+        await Task.WhenAll(second.ReadAsync(), stream.AcceptAsync(10));
+        foreach (WatchReader reader in (WatchReader[])[first, second, first, second])
+        {
+            await reader.RequestProgressAsync();
+        }
+
+        Assert.Equal([1], ProgressScope.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
+        await stream.SendAsync(new() { WatchId = -1 }, 20);
+        Assert.Equal([1, 2], ProgressScope.IdsOf((await stream.ReceiveAsync()).ProgressRequest).Order());
+        await stream.SendAsync(new() { WatchId = -1 }, 21);
+        Assert.Equal(21, (await second.ReadAsync()).Header.Revision);
+
+        WatchReader NewReader() => new(_client, new(), default) { Purpose = WatchPurpose.Cache, ReportsCreation = true };
     }
 
     [Fact]

@@ -4,6 +4,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
 using Quorate.Client.Tests;
+using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
@@ -42,7 +43,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
         _server = await FakeServer.StartAsync(_member, new LeaderHealth(() => _member.HasLeader));
         _client = new EtcdClient(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
-        _stream = new ClientStream(_client, new SharedWatches(new ProxyMetrics()) { Slots = _slots }, [], "", _account);
+        var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
+        _stream = new ClientStream(_client, shared, [], "", _account);
         _running = _stream.RunAsync(_call, _call, _ending.Token);
     }
 
@@ -239,6 +241,37 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await shared.Responses.WriteAsync(Progress(1));
 
         Assert.Equal(Progress(2), await NextAsync());
+    }
+
+    [Fact]
+    public async Task A_progress_request_that_names_a_watcher_waits_for_no_other_range()
+    {
+        await JoinAsync(id: 1);
+        MemberStream named = await JoinAsync(id: 2, key: "named");
+        Send(ProgressScope.RequestFor([2, 2, 99]));
+        Assert.True(await named.Requests.MoveNext(_ending.Token));
+
+        await named.Responses.WriteAsync(Progress(3));
+
+        Assert.Equal(new WatchResponse(Progress(3)) { WatchId = 2 }, await NextAsync());
+    }
+
+    [Fact]
+    public async Task Progress_requests_that_find_one_in_flight_share_the_next()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        Array.ForEach([s_progress, s_progress, s_progress], Send);
+
+        // The refusal of a duplicate id shows that the proxy has read the requests.
+        Create(id: 1, startRevision: 0);
+        Assert.True((await NextAsync()).Canceled);
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+        await shared.Responses.WriteAsync(Progress(3));
+        Assert.Equal(Progress(3), await NextAsync());
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+        await shared.Responses.WriteAsync(Progress(4));
+
+        Assert.Equal((Progress(4), Progress(4)), (await NextAsync(), await NextAsync()));
     }
 
     [Fact]

@@ -140,6 +140,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         }
     }
 
+    /// <summary>Returns how long the member may stay silent when it owes a response.</summary>
+    public TimeSpan Limit(int connectTimeouts) =>
+        new(Math.Clamp(connectTimeouts * options.ConnectTimeout.Ticks, Patience.Ticks, s_longestCheck.Ticks));
+
     private async Task RunCheckAsync(TaskCompletionSource check)
     {
         MemberConnection? connection = _connection is { IsRetired: false } open ? open : null;
@@ -170,9 +174,6 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         check.SetResult();
         changed(this);
     }
-
-    private TimeSpan Limit(int connectTimeouts) =>
-        new(Math.Clamp(connectTimeouts * options.ConnectTimeout.Ticks, Patience.Ticks, s_longestCheck.Ticks));
 
     /// <summary>Retires a connection whose member has been unhealthy for too long.</summary>
     private bool GivesUp(MemberConnection connection)

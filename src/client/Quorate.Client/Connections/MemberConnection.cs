@@ -192,7 +192,7 @@ internal sealed class MemberConnection
 
         return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
         {
-            HttpHandler = new DuplexRetryGuard(_options.WrapHandler?.Invoke(handler) ?? handler),
+            HttpHandler = new DuplexRetryGuard(new ResponseActivity(_options.WrapHandler?.Invoke(handler) ?? handler)),
             DisposeHttpClient = true,
             MaxReceiveMessageSize = _options.MaxReceiveBytes,
             MaxSendMessageSize = _options.MaxSendBytes,

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
@@ -6,90 +7,95 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// A stream with many watches. It never resumes: when it fails, each watch learns why, and its reader decides what to do. A watch
-/// that would hinder the others is cancelled and sent to another lane. Callers hold the lock of <see cref="WatchStreams"/>.
+/// A stream with many watches. It never waits for a reader, so nothing stays in its HTTP/2 window. It never resumes: when it
+/// fails, each watch learns why, and its reader decides what to do. Callers hold the lock of <see cref="WatchStreams"/>.
 /// </summary>
 internal sealed class SharedWatchStream
 {
     /// <summary>The watch id in the response to a progress request.</summary>
     public const long AllWatches = -1;
 
-    /// <summary>The number of lanes among which the watches are divided to find one whose messages are too large.</summary>
-    private const int SearchLanes = 8;
+    /// <summary>The number of groups among which the watches are divided to find one whose messages are too large.</summary>
+    private const int SearchGroups = 8;
 
     /// <summary>By default, nginx ends a stream after 1 MiB of requests. Cancellations and checks need the rest.</summary>
     private const int MaxCreationBytes = 256 * 1024;
 
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan s_firstPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(500);
 
     private readonly WatchStreams _streams;
-    private readonly Endpoint _endpoint;
-    private readonly WatchLane _lane;
-    private readonly TimeSpan _patience;
+    private readonly WatchRoute _route;
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call;
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new() { SingleReader = true });
-    private readonly Dictionary<long, WatchSubscription> _confirmed = [];
-    private readonly HashSet<WatchSubscription> _askers = [];
+    private readonly Dictionary<long, MemberWatch> _confirmed = [];
     private readonly WatchCreations _creations;
     private readonly StreamProgress _progress;
     private readonly ITimer _checkTimer;
-    private readonly ITimer _stallTimer;
     private Action? _retired;
-    private TaskCompletionSource? _room;
     private int _watches;
+    private int _added;
+    private int _failures;
     private long _creationBytes;
     private long _confirmations;
     private long _answeredAt;
     private long _revision;
     private bool _awaitsReport;
-    private volatile bool _isAsking;
+    private bool _awaitsResponse;
+    private volatile bool _isHeard;
     private bool _isClosed;
 
-    /// <param name="first">The watch for which the stream is opened. The caller adds it.</param>
+    /// <param name="first">The subscription for which the stream is opened. The caller adds it.</param>
     /// <param name="retired">Called once, when the stream accepts no more watches.</param>
-    public SharedWatchStream(WatchStreams streams, WatchSubscription first, Action retired)
+    public SharedWatchStream(WatchStreams streams, WatchSubscription first, object? group, Action retired)
     {
-        (_streams, _endpoint, _lane, _retired) = (streams, first.Route.Endpoint, first.Lane, retired);
-
-        // It grows, so that an overloaded member is given enough time in the end.
-        _patience = s_firstPatience * (1 << Math.Min(first.Failures, 5));
+        (_streams, _route, _failures, Group, _retired) = (streams, first.Route, first.Failures, group, retired);
         _creations = new WatchCreations(Send, Answer);
-        _progress = new StreamProgress(Time);
-        _call = first.Open();
+        _progress = new StreamProgress(Time, Send);
+        _call = ResponseActivity.Observe(first.Open, () => _isHeard = true);
 
         // The stream outlives its first watch, so it must not keep that caller's context.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
         _checkTimer = Time.CreateTimer(_ => Check(), null, s_checkInterval, s_checkInterval);
-        _stallTimer = Time.CreateTimer(_ => GiveUpCreations(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _ = Task.Run(RunAsync);
     }
+
+    /// <inheritdoc cref="WatchSubscription.Group"/>
+    public object? Group { get; }
+
+    /// <summary>Whether the member has dropped a progress request, and has reported nothing since.</summary>
+    public bool IsOverdue { get; private set; }
 
     /// <summary>Whether the member has just responded to a create request, so that a watch only waits for its turn.</summary>
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
     private TimeProvider Time => _streams.Options.TimeProvider;
 
-    public void Add(WatchSubscription watch)
+    public MemberWatch Add(WatchSubscription owner, WatchCreateRequest request)
     {
-        // A lone watch hinders nobody, so it waits as long as its own limit allows.
-        if (_creations.Added == 1 || (_creations.Added > 1 && !_creations.IsWaiting))
-        {
-            _stallTimer.Change(_patience, Timeout.InfiniteTimeSpan);
-        }
-
+        var watch = new MemberWatch(this, owner, request);
         _watches++;
         _creations.Add(watch);
-        if ((_creationBytes += watch.Request.CalculateSize()) >= MaxCreationBytes)
+
+        // The first attempt of a lone watch hinders nobody, so it may wait until the first check.
+        if (++_added > 1 || _failures > 0)
+        {
+            ExpectResponse();
+        }
+
+        if ((_creationBytes += request.CalculateSize()) >= MaxCreationBytes)
         {
             Retire();
         }
+
+        return watch;
     }
 
     /// <summary>Cancels a watch. Returns the header of the latest progress report that holds for it, if any.</summary>
-    public ResponseHeader? Remove(WatchSubscription watch)
+    public ResponseHeader? Remove(MemberWatch watch)
     {
-        _askers.Remove(watch);
+        bool isDisplaced = watch.Owner!.IsDisplaced;
+        watch.IsRemoved = true;
         if (watch.Number > 0)
         {
             // Also after a compaction: until then the member keeps the watch, and reports no progress (spec 02 §7.4).
@@ -98,33 +104,24 @@ internal sealed class SharedWatchStream
         }
 
         // A stream that works stays until the next check, because locks open and close watches in quick succession.
-        if (--_watches == 0 && (_lane.IsPrivate || _confirmations == 0 || _retired is null || _streams.AreMany))
+        if (--_watches == 0 && (isDisplaced || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
         }
 
-        return watch.Number > 0 ? _progress.ReachedBy(watch.Number) : null;
+        return _progress.Remove(watch);
     }
 
     /// <summary>Passes the next progress report to a watch. It has the revision 0 if the other side sends none.</summary>
-    public void RequestProgress(WatchSubscription watch)
+    public void RequestProgress(MemberWatch watch)
     {
-        if (watch.Number > 0 && _creations.EchoesIds)
+        if (_creations.EchoesIds)
         {
-            _askers.Add(watch);
-            Ask();
+            _progress.Request(watch);
         }
-        else if (watch.Number > 0 && watch.IsWaiting)
+        else if (watch.Owner!.IsWaiting)
         {
-            watch.Deliver(new WatchResponse { Header = new ResponseHeader(), WatchId = AllWatches });
-        }
-    }
-
-    public void NoteRead(WatchSubscription watch)
-    {
-        if (!watch.IsFull)
-        {
-            _room?.TrySetResult();
+            watch.Owner.Deliver(new WatchResponse { Header = new ResponseHeader(), WatchId = AllWatches });
         }
     }
 
@@ -136,7 +133,11 @@ internal sealed class SharedWatchStream
         {
             while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
-                await Receive(_call.ResponseStream.Current).ConfigureAwait(false);
+                lock (_streams.Lock)
+                {
+                    Receive(_call.ResponseStream.Current);
+                    _streams.EnforceLimit();
+                }
             }
         }
         catch (Exception error)
@@ -154,11 +155,6 @@ internal sealed class SharedWatchStream
         {
             await foreach (WatchRequest request in _requests.Reader.ReadAllAsync().ConfigureAwait(false))
             {
-                if (request.ProgressRequest is not null)
-                {
-                    _isAsking = false;
-                }
-
                 await _call.SendAsync(request, CancellationToken.None).ConfigureAwait(false);
             }
         }
@@ -170,103 +166,49 @@ internal sealed class SharedWatchStream
         }
     }
 
-    /// <summary>Handles a response. The task completes when there is room for the next.</summary>
-    private Task Receive(WatchResponse response)
+    private void Receive(WatchResponse response)
     {
-        lock (_streams.Lock)
+        (_isHeard, _revision) = (true, Math.Max(_revision, response.Header?.Revision ?? 0));
+        if (response.Created)
         {
-            if (_isClosed)
-            {
-                return Task.CompletedTask;
-            }
+            Volatile.Write(ref _answeredAt, Time.GetTimestamp());
+            _creations.Receive(response);
+            return;
+        }
 
-            _revision = Math.Max(_revision, response.Header?.Revision ?? 0);
-            if (response.Created)
+        MemberWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
+        _progress.Note(response, watch, _confirmations);
+        watch?.Owner!.Receive(watch, response);
+        if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
+        {
+            (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
+            if (Group is not null)
             {
-                Volatile.Write(ref _answeredAt, Time.GetTimestamp());
-                _creations.Receive(response);
-                _stallTimer.Change(_creations.IsWaiting ? _patience : Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle());
             }
-            else if (response is { WatchId: AllWatches, Canceled: false })
-            {
-                Report(response);
-            }
-            else if (_confirmed.TryGetValue(response.WatchId, out WatchSubscription? watch))
-            {
-                Pass(watch, response);
-                if (_lane.IsPrivate && watch is { IsFull: true, HasEnded: false })
-                {
-                    return (_room = new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
-                }
-            }
-
-            return Task.CompletedTask;
         }
     }
 
-    private void Answer(WatchSubscription watch, WatchResponse response)
+    private void Answer(MemberWatch watch, WatchResponse response)
     {
         if (!response.Canceled && !_creations.EchoesIds)
         {
             // etcd's proxy confirms watches in any order, and ends a whole stream when one short queue overflows.
-            watch.Route.Connection.ChoosesWatchIds = true;
+            _route.Connection.ChoosesWatchIds = true;
             Retire();
-            _creations.Pending.ToList().ForEach(other => other.End(nextLane: WatchLane.CreatePrivate()));
+            _creations.Pending.ToList().ForEach(other => other.Owner?.Lose(other, nextGroup: new object()));
         }
 
-        if (watch.HasEnded)
+        if (!response.Canceled && watch.Owner is null)
         {
-            if (!response.Canceled)
-            {
-                SendCancel(watch.Id);
-            }
-
-            return;
+            SendCancel(watch.Id);
         }
-
-        watch.Deliver(response);
-        if (response.Canceled)
+        else if (!response.Canceled)
         {
-            watch.End();
-            return;
+            (watch.Number, _confirmed[watch.Id]) = (++_confirmations, watch);
         }
 
-        watch.Number = ++_confirmations;
-        _confirmed[watch.Id] = watch;
-    }
-
-    private void Pass(WatchSubscription watch, WatchResponse response)
-    {
-        if (response.Events.Count > 0)
-        {
-            _progress.NoteEvent(watch.Number, response.Events[0].Kv.ModRevision);
-        }
-
-        if (response.Canceled)
-        {
-            watch.Deliver(response);
-            watch.End();
-        }
-        else if (watch.IsFull && !_lane.IsPrivate)
-        {
-            watch.End(nextLane: WatchLane.CreatePrivate());
-        }
-        else
-        {
-            watch.Deliver(response);
-        }
-    }
-
-    private void Report(WatchResponse report)
-    {
-        _awaitsReport = false;
-        _progress.NoteReport(report.Header, _confirmations);
-        foreach (WatchSubscription watch in _askers.Where(watch => !watch.IsFull))
-        {
-            watch.Deliver(report);
-        }
-
-        _askers.Clear();
+        watch.Owner?.Receive(watch, response);
     }
 
     /// <summary>The liveness check of all watches. Its traffic also keeps proxies from closing the stream as idle.</summary>
@@ -280,43 +222,79 @@ internal sealed class SharedWatchStream
                 return;
             }
 
-            if (!_creations.EchoesIds)
+            if (_creations.EchoesIds)
+            {
+                _awaitsReport = true;
+                Ask(attempt: 0);
+            }
+            else
             {
                 // etcd's proxy only logs an error for a progress request. Cancelling an unknown watch has no effect.
                 SendCancel(long.MaxValue);
-            }
-            else if (_confirmed.Count > 0 && _room is not { Task.IsCompleted: false })
-            {
-                MoveFutureWatches();
-                Ask();
+                ExpectResponse();
             }
         }
 
-        // HTTP/2's pings take twice as long to find a hung member.
-        _ = _endpoint.ExpectResponseAsync();
+        // If the whole connection is silent, the watches need another to resume on. HTTP/2's pings take twice as long.
+        _ = _route.Endpoint.ExpectResponseAsync();
     }
 
-    private void MoveFutureWatches()
+    /// <summary>
+    /// Requests progress until the member reports it. A member drops the request while any watch of the stream catches up, or
+    /// waits for its first revision (spec 02 §7.5). New watches therefore avoid an overdue stream, and waiting ones are rewound.
+    /// </summary>
+    private void Ask(int attempt)
     {
-        if (_awaitsReport && (_lane == WatchLane.Watches || _lane == WatchLane.Replays))
+        const int LastAttempt = 6;
+        if (!_awaitsReport || _isClosed)
         {
-            _confirmed.Values.Where(watch => watch.Request.StartRevision > _revision).ToList()
-                .ForEach(watch => watch.End(nextLane: WatchLane.Awaiting(watch.Request.StartRevision)));
+            return;
+        }
+
+        if (attempt == 1 && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
+        {
+            // Silence proves nothing yet. But a live member refuses an empty range, with any token, and tells its revision.
+            ByteString key = ByteString.CopyFrom([.. any.Request.Key.Span, 1]);
+            _creations.Add(new MemberWatch(this, owner: null, new WatchCreateRequest { Key = key, RangeEnd = key }));
+        }
+
+        IsOverdue |= attempt > 0;
+        ExpectResponse();
+        if (attempt < LastAttempt)
+        {
+            _streams.After(s_step, Time, () => Ask(attempt + 1));
+            Send(ProgressScope.RequestFor([]));
+        }
+        else if (!_creations.IsWaiting)
+        {
+            _confirmed.Values.ToList().ForEach(watch => watch.Owner?.Rewind(watch, _revision));
         }
     }
 
-    /// <summary>Lets new watches use another stream. The others stay, because this one may only carry a large response.</summary>
-    private void GiveUpCreations()
+    /// <summary>
+    /// Fails the stream if it stays silent while it owes the response to a create request. Nothing else on the connection counts,
+    /// because a load balancer responds also when this member hangs. Counting in steps ignores a pause of this process.
+    /// </summary>
+    private void ExpectResponse(int silentSteps = 0)
     {
-        lock (_streams.Lock)
+        if (_awaitsResponse || !_creations.IsWaiting || _isClosed)
         {
-            if (_creations.IsWaiting && !IsCreating)
-            {
-                Retire();
-                var silence = new RpcException(new Status(StatusCode.Unavailable, "the member does not respond"));
-                _creations.Pending.ToList().ForEach(watch => watch.End(silence));
-            }
+            return;
         }
+
+        // The limit grows, so that an overloaded member is given enough time in the end.
+        if (silentSteps * s_step > _route.Endpoint.Limit(1 << Math.Min(_failures, 5)))
+        {
+            Fail(new RpcException(new Status(StatusCode.Unavailable, "the member does not respond")));
+            return;
+        }
+
+        (_awaitsResponse, _isHeard) = (true, false);
+        _streams.After(s_step, _streams.Options.NetworkTime, () =>
+        {
+            _awaitsResponse = false;
+            ExpectResponse(_isHeard ? 0 : silentSteps + 1);
+        });
     }
 
     /// <param name="failure">Null if the stream has ended without an error.</param>
@@ -327,23 +305,13 @@ internal sealed class SharedWatchStream
             Close();
 
             // The error does not name its watch. So the watches are divided again and again, until that one fails alone.
-            WatchLane[]? lanes = _creations.Added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
-                ? [.. Enumerable.Range(0, SearchLanes).Select(_ => WatchLane.Create())] : null;
-            WatchSubscription[] watches = [.. _confirmed.Values, .. _creations.Pending];
+            object[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
+                ? [.. Enumerable.Range(0, SearchGroups).Select(_ => new object())] : null;
+            MemberWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
             for (int index = 0; index < watches.Length; index++)
             {
-                watches[index].End(lanes is null ? failure : null, lanes?[index % SearchLanes]);
+                watches[index].Owner?.Lose(watches[index], groups is null ? failure : null, groups?[index % SearchGroups]);
             }
-        }
-    }
-
-    private void Ask()
-    {
-        _awaitsReport = true;
-        if (!_isAsking)
-        {
-            _isAsking = true;
-            Send(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         }
     }
 
@@ -360,9 +328,7 @@ internal sealed class SharedWatchStream
             _isClosed = true;
             Retire();
             _checkTimer.Dispose();
-            _stallTimer.Dispose();
             _requests.Writer.Complete();
-            _room?.TrySetResult();
 
             // Not under the lock, because the HTTP handler may run continuations of other streams.
             _ = Task.Run(_call.Dispose);

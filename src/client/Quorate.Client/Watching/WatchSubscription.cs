@@ -7,51 +7,63 @@ namespace Quorate.Client.Watching;
 
 /// <summary>
 /// One watch on a <see cref="SharedWatchStream"/>. It is the innermost interceptor of a call, so to the reader, the namespace and
-/// the user's interceptors, it looks like a stream that has only this watch.
+/// the user's interceptors, it looks like a stream that has only this watch. The methods that streams call need
+/// the lock of <see cref="WatchStreams"/>.
 /// </summary>
 /// <param name="failures">The number of attempts of this watch that have failed in a row.</param>
-internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, WatchLane lane, int failures)
+internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, WatchPurpose purpose, int failures)
     : Interceptor, IClientStreamWriter<WatchRequest>, IAsyncStreamReader<WatchResponse>
 {
     /// <summary>The approximate memory of the objects of a response or an event, in bytes.</summary>
     private const int Overhead = 200;
 
-    private readonly Queue<(WatchResponse Response, long Size)> _unread = new();
+    /// <summary>The time in which a member cancels a watch whose start is compacted. etcd looks every 100 ms.</summary>
+    private static readonly TimeSpan s_trial = TimeSpan.FromSeconds(1);
+
+    private readonly LinkedList<(WatchResponse Response, long Size)> _unread = new();
     private CallOptions _options;
     private CancellationTokenRegistration _cancellation;
     private TaskCompletionSource? _arrival;
     private RpcException? _failure;
-    private long _unreadBytes;
+    private MemberWatch? _watch;
+    private MemberWatch? _successor;
+
+    /// <summary>The first revision that has not been delivered, and its value when <see cref="_watch"/> took over.</summary>
+    private (long Now, long AtMove) _next;
+    private bool _hasEvents;
+    private bool _hasEnded;
     private bool _isDrained;
+
+    /// <summary>The usual <see cref="Group"/> of a watch that has old events to fetch.</summary>
+    public static object CatchingUp { get; } = new();
 
     public WatchRoute Route => route;
 
-    public WatchLane Lane => lane;
+    public WatchPurpose Purpose => purpose;
 
     public int Failures => failures;
+
+    /// <summary>
+    /// Null if the watch is settled. Otherwise it is catching up, and shares a stream only with the watches of the same group, so
+    /// that it does not delay the settled ones.
+    /// </summary>
+    public object? Group { get; set; }
+
+    /// <summary>Whether the client has ended the subscription, so that it should continue in its <see cref="Group"/>.</summary>
+    public bool IsDisplaced { get; private set; }
+
+    /// <summary>Whether the reader will take the next response. That is never dropped, so every watch advances.</summary>
+    public bool IsWaiting { get; set; }
 
     /// <summary>Opens a real stream with the headers of this watch.</summary>
     public Func<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> Open { get; private set; } = null!;
 
-    public WatchCreateRequest Request { get; private set; } = null!;
+    public SharedWatchStream? Stream => _watch?.Stream;
 
-    public SharedWatchStream? Stream { get; private set; }
+    public long UnreadBytes { get; set; }
 
-    /// <summary>The id that the member has given the watch.</summary>
-    public long Id { get; set; }
-
-    /// <summary>The watch's place among the confirmations of its stream, from 1; 0 until it is confirmed.</summary>
-    public long Number { get; set; }
-
-    public bool IsFull => _unreadBytes >= streams.BufferLimit;
-
-    /// <summary>Whether the reader has handled everything, and waits for more.</summary>
-    public bool IsWaiting => _arrival is { Task.IsCompleted: false };
-
-    public bool HasEnded { get; private set; }
-
-    /// <summary>The lane in which the watch should continue, if it had to leave its stream.</summary>
-    public WatchLane? NextLane { get; private set; }
+    /// <summary>The highest revision at which a member has confirmed the watch.</summary>
+    public long ConfirmedAt { get; private set; }
 
     /// <summary>After the last response, a header up to whose revision the watch has missed nothing.</summary>
     public ResponseHeader? Reached { get => _isDrained ? field : null; private set; }
@@ -79,15 +91,13 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     {
         lock (streams.Lock)
         {
-            if (!HasEnded && message.CreateRequest is { } request)
+            if (!_hasEnded && message.CreateRequest is { } request)
             {
-                Request = request;
-                Stream = streams.StreamFor(this, _options);
-                Stream.Add(this);
+                _watch = streams.StreamFor(this, Group, _options).Add(this, request);
             }
-            else if (!HasEnded)
+            else if (!_hasEnded && _watch is { Number: > 0 })
             {
-                Stream?.RequestProgress(this);
+                _watch.Stream.RequestProgress(_watch);
             }
         }
 
@@ -103,20 +113,21 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
             Task arrival;
             lock (streams.Lock)
             {
-                if (_unread.TryDequeue(out (WatchResponse Response, long Size) next))
+                if (_unread.First?.Value is var (response, size))
                 {
-                    Current = next.Response;
-                    Count(-next.Size);
-                    Stream!.NoteRead(this);
+                    Current = response;
+                    _unread.RemoveFirst();
+                    streams.Count(this, -size);
                     return true;
                 }
 
-                if (HasEnded)
+                if (_hasEnded)
                 {
                     break;
                 }
 
                 Current = null!;
+                IsWaiting |= _watch is { Number: > 0 };
                 arrival = (_arrival = new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
             }
 
@@ -127,37 +138,129 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         return _failure is null ? false : throw new RpcException(_failure.Status, _failure.Trailers);
     }
 
-    /// <summary>Queues a response. The caller holds the lock.</summary>
+    public void Receive(MemberWatch watch, WatchResponse response)
+    {
+        if (response.Canceled)
+        {
+            if (watch == _watch)
+            {
+                Deliver(response);
+            }
+
+            Lose(watch);
+        }
+        else if (response.Created)
+        {
+            ConfirmedAt = Math.Max(ConfirmedAt, response.Header.Revision);
+            watch.Start = watch.Request.StartRevision > 0 ? watch.Request.StartRevision : response.Header.Revision + 1;
+            if (watch == _successor)
+            {
+                streams.After(s_trial, streams.Options.TimeProvider, () => TakeOver(watch));
+                return;
+            }
+
+            _next.Now = watch.Start;
+            Deliver(response);
+        }
+        else if (response.Events.Count > 0)
+        {
+            TakeOver(watch);
+            foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
+            {
+                (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
+                Deliver(batch);
+            }
+        }
+        else if (watch == _watch && response.Header.Revision + 1 >= _next.AtMove)
+        {
+            _next.Now = Math.Max(_next.Now, response.Header.Revision + 1);
+            Deliver(response);
+        }
+    }
+
     public void Deliver(WatchResponse response)
     {
-        long size = response.CalculateSize() + (Overhead * (1L + response.Events.Count));
-        _unread.Enqueue((response, size));
-        Count(size);
+        long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
+        IsWaiting &= response.Created;
+        _unread.AddLast((response, size));
+        streams.Count(this, size);
         _arrival?.TrySetResult();
     }
 
-    /// <summary>Takes the watch off its stream. The reader first gets what is queued. The caller holds the lock.</summary>
-    public void End(RpcException? failure = null, WatchLane? nextLane = null)
+    /// <summary>Drops the newest responses above a size. The reader fetches them again after it has read the others.</summary>
+    public void Trim(long bytes)
     {
-        if (!HasEnded)
+        for (; UnreadBytes > bytes; _unread.RemoveLast())
         {
-            (HasEnded, _failure, NextLane) = (true, failure, nextLane);
-            Reached = Stream?.Remove(this);
+            Lose(_watch, nextGroup: CatchingUp);
+            Reached = null;
+            streams.Count(this, -_unread.Last!.Value.Size);
+        }
+    }
+
+    /// <summary>Joins the settled watches once the reader has caught up too. Moving an idle watch saves nothing.</summary>
+    public void Settle()
+    {
+        if (UnreadBytes == 0 && (_hasEvents || Group != CatchingUp) && _successor is null)
+        {
+            Move(streams.StreamFor(this, group: null, _options), _next.Now);
+        }
+    }
+
+    /// <summary>
+    /// Starts a watch that waits for its first revision at the member's current one instead. It spares the groups that search for
+    /// an oversized message, because that may be the current revision.
+    /// </summary>
+    public void Rewind(MemberWatch watch, long revision)
+    {
+        if (revision > 0 && watch.Start > revision && (Group is null || Group == CatchingUp) && _successor is null)
+        {
+            Move(watch.Stream, revision);
+        }
+    }
+
+    /// <summary>Takes a watch off its stream. Unless it was the successor, the subscription ends after what is queued.</summary>
+    public void Lose(MemberWatch? watch, RpcException? failure = null, object? nextGroup = null)
+    {
+        if (_successor is { IsRemoved: false })
+        {
+            _successor.Stream.Remove(_successor);
+        }
+
+        if (watch == _watch && !_hasEnded)
+        {
+            (_hasEnded, _failure, IsDisplaced, Group) = (true, failure, nextGroup is not null, nextGroup ?? Group);
+            Reached = watch?.Stream.Remove(watch) ?? Reached;
             _arrival?.TrySetResult();
         }
     }
 
-    private void Count(long bytes) => (_unreadBytes, streams.UnreadBytes) = (_unreadBytes + bytes, streams.UnreadBytes + bytes);
+    /// <summary>
+    /// Creates a successor while the current watch goes on. If a token, a limit or a compaction stops it, nothing changes, and it
+    /// is not tried again. It starts no later than the first undelivered revision, and drops what has been delivered when it
+    /// takes over, so no event is lost or repeated.
+    /// </summary>
+    private void Move(SharedWatchStream target, long start) =>
+        _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = start });
+
+    private void TakeOver(MemberWatch watch)
+    {
+        if (watch == _successor && !watch.IsRemoved)
+        {
+            Reached = _watch!.Stream.Remove(_watch) ?? Reached;
+            (_watch, _successor, Group, _next.AtMove) = (watch, null, watch.Stream.Group, _next.Now);
+        }
+    }
 
     private void Cancel()
     {
         _cancellation.Unregister();
         lock (streams.Lock)
         {
-            End();
+            Lose(_watch);
             Reached = null;
             _unread.Clear();
-            Count(-_unreadBytes);
+            streams.Count(this, -UnreadBytes);
         }
     }
 }

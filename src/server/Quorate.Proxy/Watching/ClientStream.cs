@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
@@ -137,7 +138,7 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
                 await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
-                account.Supervisor.Observe("call", AnswerProgressAsync(cancellation));
+                account.Supervisor.Observe("call", AnswerProgressAsync(request.ProgressRequest, cancellation));
                 break;
         }
     }
@@ -235,15 +236,33 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         return _nextId++;
     }
 
-    private async Task AnswerProgressAsync(CancellationToken cancellation)
+    private async Task AnswerProgressAsync(WatchProgressRequest request, CancellationToken cancellation)
     {
         try
         {
-            await SendProgressAsync([.. _watchers.Values], cancellation).ConfigureAwait(false);
+            Watcher[] named = [.. ProgressScope.IdsOf(request).Select(_watchers.GetValueOrDefault).OfType<Watcher>().Distinct()];
+            await (named.Length == 0 ? SendProgressAsync([.. _watchers.Values], cancellation)
+                : Task.WhenAll(named.Select(watcher => SendProgressAsync(watcher, cancellation)))).ConfigureAwait(false);
         }
         finally
         {
             CountAnswer();
+        }
+    }
+
+    /// <summary>Sends a notice for one watcher, unless it still catches up.</summary>
+    private async Task SendProgressAsync(Watcher watcher, CancellationToken cancellation)
+    {
+        if (watcher.Joined is { } joined && await joined.ProgressAsync(cancellation).ConfigureAwait(false) is { } header)
+        {
+            lock (Delivery)
+            {
+                if (_watchers.GetValueOrDefault(watcher.Id) == watcher && watcher.Joined is not null
+                    && watcher.Reported <= watcher.Reached)
+                {
+                    QueueNotice(header, watcher.Id, watcher.Reached, [watcher]);
+                }
+            }
         }
     }
 
@@ -287,21 +306,21 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         long common = _watchers.Values.Min(watcher => watcher.Reached);
         if (_watchers.Values.All(watcher => watcher.Reported <= common))
         {
-            Queue(AllWatchers, common, [.. _watchers.Values]);
+            QueueNotice(header, AllWatchers, common, [.. _watchers.Values]);
             return;
         }
 
         foreach (Watcher watcher in _watchers.Values.Where(watcher => watcher.Reported <= watcher.Reached))
         {
-            Queue(watcher.Id, watcher.Reached, [watcher]);
+            QueueNotice(header, watcher.Id, watcher.Reached, [watcher]);
         }
+    }
 
-        void Queue(long id, long revision, Watcher[] covered)
+    private void QueueNotice(ResponseHeader header, long id, long revision, Watcher[] covered)
+    {
+        if (Answers.TryAdd(new WatchResponse { Header = new(header) { Revision = revision }, WatchId = id }, maySplit: false))
         {
-            if (Answers.TryAdd(new WatchResponse { Header = new(header) { Revision = revision }, WatchId = id }, maySplit: false))
-            {
-                Array.ForEach(covered, watcher => watcher.Reported = revision);
-            }
+            Array.ForEach(covered, watcher => watcher.Reported = revision);
         }
     }
 

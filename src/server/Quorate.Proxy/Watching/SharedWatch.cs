@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
@@ -13,23 +14,32 @@ internal sealed class SharedWatch
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long a progress request waits for the one in flight, which the member may have dropped.</summary>
+    private static readonly TimeSpan s_mergeTime = TimeSpan.FromMilliseconds(100);
+
     private readonly Lock _lock = new();
     private readonly HashSet<Watcher> _watchers = [];
     private readonly CancellationTokenSource _ending = new();
     private readonly ResponseMemory _memory;
     private readonly WatchReader _reader;
+    private readonly TimeProvider _time;
     private readonly ProxyMetrics _metrics;
     private readonly Action<SharedWatch> _ended;
     private TaskCompletionSource<ResponseHeader> _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The response to the latest progress request.</summary>
+    private Task<ResponseHeader>? _asked;
+    private long _requests;
     private long _delivered;
     private bool _hasStarted;
     private bool _hasEnded;
 
     /// <param name="request">The request, including the start revision.</param>
     /// <param name="first">The stream of the first watcher. The watch uses its token and its account.</param>
-    public SharedWatch(ClientStream first, WatchCreateRequest request, ProxyMetrics metrics, Action<SharedWatch> ended)
+    public SharedWatch(ClientStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
+        Action<SharedWatch> ended)
     {
-        (_metrics, _ended, _delivered) = (metrics, ended, request.StartRevision - 1);
+        (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
         _memory = new ResponseMemory(first.Account, _ending.Token);
         _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers) { RunsWithoutLeader = true };
     }
@@ -88,19 +98,35 @@ internal sealed class SharedWatch
     }
 
     /// <summary>
-    /// Asks the member up to which revision all events were delivered. Returns null if it does not answer in time.
+    /// Asks the member up to which revision all events were delivered. Returns null if it does not answer in time. Callers that
+    /// find a request in flight share the next one, because its response may be too old for them.
     /// </summary>
     public async Task<ResponseHeader?> ProgressAsync(CancellationToken cancellation)
     {
+        long earlier = Volatile.Read(ref _requests);
+        await (Volatile.Read(ref _asked) ?? Task.CompletedTask).WaitAsync(s_mergeTime, _time, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Task<ResponseHeader> progress;
+        bool isFirst;
         lock (_lock)
         {
-            progress = _progress.Task;
+            isFirst = _requests == earlier;
+            (_requests, _asked) = isFirst ? (earlier + 1, _progress.Task) : (_requests, _asked);
+            progress = _asked!;
         }
 
         try
         {
-            await _reader.RequestProgressAsync().ConfigureAwait(false);
+            if (isFirst)
+            {
+                await _reader.RequestProgressAsync().ConfigureAwait(false);
+                await ((Task)progress).WaitAsync(Endpoint.Patience, cancellation)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+                // The client cannot see whether this member hangs, and HTTP/2's pings would take twice as long to find out.
+                _reader.Endpoint?.CheckIfQuiet();
+            }
+
             return await progress.WaitAsync(s_timeout, cancellation).ConfigureAwait(false);
         }
         catch (Exception error) when (error is TimeoutException or OperationCanceledException)

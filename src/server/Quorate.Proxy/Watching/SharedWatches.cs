@@ -13,6 +13,8 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
 
     public RangeCharges Charges { get; } = new();
 
+    public TimeProvider Time { get; init; } = TimeProvider.System;
+
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
     /// <summary>Returns what all watchers have in common that can share a watch.</summary>
@@ -32,7 +34,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
             {
                 WatchCreateRequest request = Comparable(wanted);
                 request.StartRevision = watcher.Next;
-                _watches[key] = watch = new SharedWatch(stream, request, metrics, ended => Remove(key, ended));
+                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, ended => Remove(key, ended));
             }
 
             return watch.TryAdd(watcher) ? watch : null;

@@ -29,6 +29,8 @@ internal sealed class Etcd
 
     public IReadOnlyList<Machine> Machines => Cluster.Machines;
 
+    public bool HasGoWatches => _plan.HasGoWatches;
+
     public History History => _histories[^1];
 
     /// <summary>

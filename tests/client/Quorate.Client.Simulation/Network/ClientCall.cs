@@ -31,7 +31,10 @@ internal sealed class ClientCall(World world, string name, Func<TimeSpan> reques
     public void Start(Etcd etcd, Machine machine, CallOptions options)
     {
         _member = new MemberCall(world, etcd, machine, options.Headers?.GetValue("hasleader") == "true",
-            answer => Return(() => _answers.Enqueue(Copy(answer))), status => Return(() => End(status, keepsAnswers: true)));
+            answer => Return(() => _answers.Enqueue(Copy(answer))), status => Return(() => End(status, keepsAnswers: true)))
+        {
+            Token = options.Headers?.GetValue("token"),
+        };
         if (options.Deadline is { } deadline)
         {
             world.Scheduler.After(deadline - world.Clock.GetUtcNow().UtcDateTime + TimeSpan.FromTicks(1),

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using Quorate.Client.Connections;
 using Quorate.Client.Simulation.Core;
@@ -20,7 +21,8 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
     /// Creates a simulated connection from a client program to each member. Returns randomized client options that use these
     /// connections.
     /// </summary>
-    public EtcdClientOptions Connect(string program)
+    /// <param name="isBalanced">Whether the only endpoint is a <see cref="Balancer"/>.</param>
+    public EtcdClientOptions Connect(string program, bool isBalanced = false)
     {
         Random random = world.NewRandom();
         Link[] links = [.. Enumerable.Range(0, plan.Members)
@@ -30,23 +32,24 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
         random.Shuffle(endpoints);
         return new EtcdClientOptions
         {
-            Endpoints = endpoints,
+            Endpoints = isBalanced ? endpoints[..1] : endpoints,
             Balancing = random.Pick(Balancing.RoundRobin, Balancing.RoundRobin, Balancing.Sticky),
             CallTimeout = TimeSpan.FromSeconds(random.Pick(2, 5, 5, 10)),
             WaitsForMember = random.Chance(0.25),
             NeverReadsBackwards = random.Chance(0.25),
             WatchBufferBytes = random.Pick(1, 2000, 1 << 20),
             TimeProvider = world.Clock,
-            Transport = new Transport(world, links),
+            Transport = new Transport(world, links, isBalanced ? [new Balancer(etcd, links, random)] : []),
             LoggerFactory = new TraceLogger(world, program),
         };
     }
 
-    private sealed class Transport(World world, Link[] links) : ICallTransport
+    private sealed class Transport(World world, Link[] links, Interceptor[] balancers) : ICallTransport
     {
         public DateTime UtcNow => world.Clock.GetUtcNow().UtcDateTime;
 
-        public CallInvoker Connect(EndpointAddress address) => links[address.Uri.Port - Machine.FirstClientPort];
+        public CallInvoker Connect(EndpointAddress address) =>
+            links[address.Uri.Port - Machine.FirstClientPort].Intercept(balancers);
     }
 
     /// <summary>Writes the log messages of an EtcdClient to the trace of the simulation.</summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Simulation.Core;
@@ -27,10 +28,16 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
     private readonly CancellationTokenSource _ended = new();
     private Task _previous = Task.CompletedTask;
     private WatchStream? _watches;
+    private GoWatches? _go;
     private bool _isStarted;
+
+    /// <summary>A token from <see cref="TokenUntil"/>, or null. Only the creation of a watch checks it.</summary>
+    public string? Token { get; init; }
 
     /// <summary>Whether the process of the member still runs, and the call has not ended.</summary>
     private bool IsOpen => machine.IsUp && machine.Incarnation == _incarnation && !_ended.IsCancellationRequested;
+
+    public static string TokenUntil(TimeSpan expiry) => expiry.ToString();
 
     public void Receive(IMessage request) => InMember(() => world.Begin(machine.Name, () => _previous = HandleAsync(request)));
 
@@ -136,6 +143,7 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         PutRequest put => new() { Put = put },
         DeleteRangeRequest delete => new() { DeleteRange = delete },
         TxnRequest txn => new() { Txn = txn },
+        CompactionRequest compaction => new() { Compaction = compaction },
         LeaseRevokeRequest revoke => new() { LeaseRevoke = revoke },
         LeaseGrantRequest { ID: 0 } grant =>
             new() { LeaseGrant = new() { TTL = grant.TTL, ID = (long)(_member.NextRequestId() & long.MaxValue) } },
@@ -151,13 +159,23 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         if (_watches is null)
         {
             _watches = _member.Watches.Open();
+            _go = !etcd.HasGoWatches ? null
+                : new GoWatches(SendWithinLimit, (delay, action) => world.Scheduler.After(delay, () => InMember(action)));
             _member.Keyspace.Changed += OnChange;
             CheckWatchLater(world.Now);
         }
 
         if (request.CreateRequest is { } create)
         {
-            _watches.Create(create);
+            _go?.NoteRequest(create);
+            if (Token is not null && world.Now > TimeSpan.Parse(Token, CultureInfo.InvariantCulture))
+            {
+                _watches.Refuse($"rpc error: code = Unauthenticated desc = {EtcdErrors.InvalidAuthToken.Message}");
+            }
+            else
+            {
+                _watches.Create(create);
+            }
         }
         else if (request.CancelRequest is { } cancel)
         {
@@ -191,12 +209,26 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         }
     }));
 
+    /// <summary>Clients receive twice the size of a fragment, as with gRPC's usual limit of 4 MiB.</summary>
+    private void SendWithinLimit(WatchResponse response)
+    {
+        if (response.CalculateSize() > 2 * GoWatches.FragmentBytes)
+        {
+            end(new Status(StatusCode.ResourceExhausted, "Received message exceeds the maximum configured message size."));
+        }
+        else
+        {
+            answer(response);
+        }
+    }
+
     private void SendEvents()
     {
+        Action<WatchResponse> send = _go is null ? answer : new Action<WatchResponse>(_go.Pass);
         _member.Watches.Dispatch();
         while (_watches!.TryRead() is { } output)
         {
-            answer(new WatchResponse
+            send(new WatchResponse
             {
                 Header = Header(output.Revision),
                 WatchId = output.WatchId,

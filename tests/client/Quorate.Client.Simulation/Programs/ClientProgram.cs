@@ -1,3 +1,4 @@
+using Quorate.Client.Connections;
 using Quorate.Client.Simulation.Core;
 
 namespace Quorate.Client.Simulation.Programs;
@@ -47,6 +48,8 @@ internal abstract class ClientProgram
             catch (Exception error) when (error is EtcdException or OperationCanceledException)
             {
                 World.Write(Name, $"fails: {error.Message}");
+                World.Expect(error is not EtcdException etcd || !etcd.Is(ErrorTraits.TooLarge),
+                    "small events exceed the receive limit", Name);
             }
 
             await World.SleepAsync(Random.Seconds(0.01, longestPause), stop);

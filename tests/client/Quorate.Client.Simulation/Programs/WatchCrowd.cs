@@ -7,8 +7,8 @@ internal sealed class WatchCrowd : ClientProgram
 {
     private readonly ClientProgram[] _parts;
 
-    public WatchCrowd(Scene scene)
-        : base(scene, "crowd") => _parts =
+    public WatchCrowd(Scene scene, bool isBalanced)
+        : base(scene, "crowd", new EtcdClient(scene.Network.Connect("crowd", isBalanced))) => _parts =
         [
             .. Enumerable.Range(0, Random.Next(3, 8)).Select(number => new Watcher(scene, $"crowd-watcher{number}", Client)),
             .. Enumerable.Range(0, Random.Next(4)).Select(number => new CacheUser(scene, $"crowd-cache{number}", Client)),

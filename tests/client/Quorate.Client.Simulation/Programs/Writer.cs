@@ -36,6 +36,8 @@ internal sealed class Writer(Scene scene) : ClientProgram(scene, "writer")
             {
                 0 => Client.DeleteAsync(AnyKey(Random)),
                 1 => Client.PutAsync(Setting, Scene.Plan.Has(Fault.MistypedSetting) && Random.Chance(0.3) ? "80a" : value),
+                2 => (Task)Client.CommitAsync(new EtcdTransaction()
+                    .Then([.. Enumerable.Range(0, 4).Select(key => Operation.Put($"{Prefix}{key}", value.PadRight(30, '.')))])),
                 _ => Client.PutAsync(AnyKey(Random), value),
             });
         }

@@ -62,6 +62,10 @@ internal sealed class ClientRun : IRun
         {
             await CheckMinorityAsync();
         }
+        else
+        {
+            await CheckWatchesAsync();
+        }
     }
 
     public void Dispose()
@@ -87,7 +91,7 @@ internal sealed class ClientRun : IRun
         Add(_random.Next(3), number => new Registrant(_scene, $"registrant{number}"));
         Add(_random.Next(3), number => new Watcher(_scene, $"watcher{number}"));
         Add(_random.Next(2), number => new CacheUser(_scene, $"cache{number}"));
-        Add(_random.Next(2), _ => new WatchCrowd(_scene));
+        Add(_random.Next(2), _ => new WatchCrowd(_scene, isBalanced: _random.Chance(0.5)));
         World.HasFaults = true;
         programs.ForEach(Start);
 
@@ -119,6 +123,14 @@ internal sealed class ClientRun : IRun
         World.Write("run", "stops the programs");
         _stop.Cancel();
         await AwaitAsync(() => _running > 0 ? new Finding("a program does not stop", $"{_running} still run") : null);
+    }
+
+    private async Task CheckWatchesAsync()
+    {
+        await AwaitAsync(() => _scene.Etcd.IsServing ? null : new Finding("the cluster does not recover", ""));
+        Task trial = new WatchTrials(_scene).RunAnyAsync();
+        World.Begin("trial", () => trial);
+        await AwaitAsync(() => trial.IsCompleted ? null : new Finding("a watch stays silent", "in a trial after the faults"));
     }
 
     /// <summary>
