@@ -1,3 +1,4 @@
+using Quorate;
 using Quorate.Client;
 
 // Lists the members of a cluster, adds one by its peer URL, and removes it again:
@@ -14,14 +15,33 @@ await using var client = new EtcdClient(
     new EtcdClientOptions { Endpoints = args[0].Split(','), ConnectTimeout = timeout, CallTimeout = timeout });
 await ListAsync("members");
 
-// A cluster refuses new members until its members have been connected for 5 seconds.
-MemberInfo added = (await client.AddMemberAsync([args[1]], isLearner: false, wait: TimeSpan.FromSeconds(30))).Member;
+MemberInfo added = await AddAsync(args[1]);
 Console.WriteLine($"added {added.IdText} {string.Join(',', added.PeerUrls)}");
 await ListAsync("after the addition");
 await client.RemoveMemberAsync(added.Id);
 Console.WriteLine($"removed {added.IdText}");
 await ListAsync("after the removal");
 return 0;
+
+async Task<MemberInfo> AddAsync(string peerUrl)
+{
+    try
+    {
+        // A cluster refuses new members until its members have been connected for 5 seconds.
+        return (await client.AddMemberAsync([peerUrl], isLearner: false, wait: TimeSpan.FromSeconds(30))).Member;
+    }
+    catch (EtcdException error) when (error.MayHaveHappened)
+    {
+        // A request that timed out may have added the member all the same.
+        IReadOnlyList<MemberInfo> members = await client.ListMembersAsync();
+        if (members.FirstOrDefault(member => !member.IsStarted && member.PeerUrls.Contains(peerUrl)) is { } found)
+        {
+            return found;
+        }
+
+        throw;
+    }
+}
 
 async Task ListAsync(string title)
 {
