@@ -71,8 +71,8 @@ internal sealed class WatchReader : IDisposable
     public bool NeedsLeader { get; init; }
 
     /// <summary>
-    /// Whether a watch without a <see cref="Purpose"/> uses a member without a leader until any member has one. It can then start,
-    /// and deliver the history, while the cluster has no quorum.
+    /// Whether a watch without a <see cref="Purpose"/> uses a member without a leader until any member has one. It can then
+    /// start, and deliver the history, while the cluster has no quorum.
     /// </summary>
     public bool RunsWithoutLeader { get; init; }
 
