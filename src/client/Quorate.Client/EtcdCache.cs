@@ -306,11 +306,13 @@ public class EtcdCache : IAsyncDisposable
             .TrySetResult();
     }
 
-    internal static async Task<CacheView> ListAsync(EtcdClient client, KeyRange range, CancellationToken cancellation)
+    /// <param name="revision">The revision to read; 0 for the current one.</param>
+    internal static async Task<CacheView> ListAsync(EtcdClient client, KeyRange range, CancellationToken cancellation,
+        long revision = 0)
     {
         var pairs = CacheView.Empty.ToBuilder();
         KeyRange rest = range;
-        long revision = 0, limit = PageSize;
+        long limit = PageSize;
         while (true)
         {
             RangeResult page;

@@ -50,19 +50,32 @@ public partial class EtcdClient
     public virtual async Task<EtcdWatch> ReadAndWatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default)
     {
-        for (int attempt = 1; ; attempt++)
+        while (true)
         {
             CacheView present = await EtcdCache.ListAsync(this, range, cancellation).ConfigureAwait(false);
             WatchOptions later = (options ?? new WatchOptions()) with { StartRevision = present.Revision + 1 };
             EtcdWatch watch = await EtcdWatch.StartAsync(this, range, later, [.. present.Pairs], cancellation)
                 .ConfigureAwait(false);
-            if (!watch.WasInterrupted || attempt > Connection.Endpoints.Count)
+            bool isValid = false;
+            try
+            {
+                // The cluster may have been restored between the read and the start of the watch.
+                isValid = !watch.WasInterrupted || ReferenceEquals(present.Pairs, present.ReplacedBy(
+                    await EtcdCache.ListAsync(this, range, cancellation, present.Revision).ConfigureAwait(false)).Pairs);
+            }
+            catch (EtcdException error) when (error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
+            {
+                // The cluster no longer has the revision that was read.
+            }
+            finally
+            {
+                await (isValid ? default : watch.DisposeAsync()).ConfigureAwait(false);
+            }
+
+            if (isValid)
             {
                 return watch;
             }
-
-            // The cluster may have been restored between the read and the start of the watch.
-            await watch.DisposeAsync().ConfigureAwait(false);
         }
     }
 

@@ -125,6 +125,35 @@ public sealed class WatchTests
     }
 
     [Fact]
+    public async Task Reading_and_watching_notices_a_restore_however_often_the_start_is_interrupted()
+    {
+        var watches = new DrivenWatches();
+        var keys = new RestoredKeys();
+        await using FakeServer server = await FakeServer.StartAsync(watches, keys);
+        TimeSpan limit = TimeSpan.FromSeconds(60);
+        await using var client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [server.Endpoint],
+            CallTimeout = limit,
+            ConnectTimeout = limit,
+        });
+        Task<EtcdWatch> starting = client.ReadAndWatchAsync(KeyRange.Prefix("k"));
+        foreach (string restored in (string[])["first", "second", "second"])
+        {
+            DrivenWatches.Stream lost = await watches.NextAsync();
+            keys.Value = restored;
+            lost.End.SetResult();
+
+            // With an id that the client has not chosen, the next attempt gets a new stream.
+            DrivenWatches.Stream next = await watches.NextAsync();
+            await next.ReceiveAsync();
+            await next.ConfirmAsync(0, 5);
+        }
+
+        Assert.Equal("second", Assert.Single((await starting).Present).ValueText);
+    }
+
+    [Fact]
     public async Task A_watch_that_is_denied_permission_fails_without_a_retry()
     {
         var refusal = new WatchResponse
@@ -302,6 +331,14 @@ public sealed class WatchTests
             },
         },
     };
+
+    private sealed class RestoredKeys : KV.KVBase
+    {
+        public string Value { get; set; } = "original";
+
+        public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context) =>
+            Task.FromResult(new RangeResponse { Header = Created(5).Header, Kvs = { WatchTests.Put(5, Value).Events[0].Kv } });
+    }
 
     private sealed class EndedStream(Exception failure) : IClientStreamWriter<WatchRequest>
     {
