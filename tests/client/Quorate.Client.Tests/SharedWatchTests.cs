@@ -54,6 +54,35 @@ public sealed class SharedWatchTests : MemberTests
         Assert.Equal(await Etcd.PutAsync("k", ""), await batches.MoveNextAsync() ? batches.Current.Revision : 0);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public async Task A_slow_reader_holds_back_the_member_on_one_stream_of_its_own(int siblings)
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 32_000 });
+        await using EtcdWatch? sibling = siblings > 0 ? await client.StartWatchAsync("other") : null;
+        await using EtcdWatch slow = await client.StartWatchAsync("k");
+        await using IAsyncEnumerator<WatchEvent> events = slow.SelectMany(batch => batch.Events).GetAsyncEnumerator();
+
+        // The first burst fills the watch's share of the limit, and the second exceeds the whole limit.
+        foreach (int burst in (int[])[5, 60])
+        {
+            List<long> written = [];
+            while (written.Count < burst)
+            {
+                written.Add(await Etcd.PutAsync("k", new byte[1000]));
+            }
+
+            await Eventually.HoldsAsync(() => Server.WatcherCount == (burst == 5 ? 1 : 1 + siblings));
+            foreach (long revision in written)
+            {
+                Assert.Equal(revision, await events.MoveNextAsync() ? events.Current.Pair.ModRevision : 0);
+            }
+        }
+
+        Assert.Equal(1 + siblings, _streams.Count);
+    }
+
     [Fact]
     public async Task No_stream_gets_as_many_bytes_of_requests_as_nginx_allows()
     {

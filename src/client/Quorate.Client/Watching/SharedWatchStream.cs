@@ -7,7 +7,7 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// A stream with many watches. It never waits for a reader, so nothing stays in its HTTP/2 window. It never resumes: when it
+/// A stream with many watches. It waits for a slow reader only if it has no other watch. It never resumes: when it
 /// fails, each watch learns why, and its reader decides what to do. Callers hold the lock of <see cref="WatchStreams"/>.
 /// </summary>
 internal sealed class SharedWatchStream
@@ -33,6 +33,7 @@ internal sealed class SharedWatchStream
     private readonly StreamProgress _progress;
     private readonly ITimer _checkTimer;
     private Action? _retired;
+    private TaskCompletionSource? _pause;
     private int _watches;
     private int _added;
     private int _failures;
@@ -69,6 +70,9 @@ internal sealed class SharedWatchStream
     /// <summary>Whether the member has just responded to a create request, so that a watch only waits for its turn.</summary>
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
+    /// <summary>Whether the stream is not read, so that flow control holds back the member. It then gets no new watch.</summary>
+    public bool IsPaused => _pause is not null;
+
     private TimeProvider Time => _streams.Options.TimeProvider;
 
     public MemberWatch Add(WatchSubscription owner, WatchCreateRequest request)
@@ -94,7 +98,7 @@ internal sealed class SharedWatchStream
     /// <summary>Cancels a watch. Returns the header of the latest progress report that holds for it, if any.</summary>
     public ResponseHeader? Remove(MemberWatch watch)
     {
-        bool isDisplaced = watch.Owner!.IsDisplaced;
+        bool hasBacklog = watch.Owner!.IsDisplaced || IsPaused;
         watch.IsRemoved = true;
         if (watch.Number > 0)
         {
@@ -104,7 +108,7 @@ internal sealed class SharedWatchStream
         }
 
         // A stream that works stays until the next check, because locks open and close watches in quick succession.
-        if (--_watches == 0 && (isDisplaced || _confirmations == 0 || _retired is null || _streams.AreMany))
+        if (--_watches == 0 && (hasBacklog || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
         }
@@ -125,6 +129,8 @@ internal sealed class SharedWatchStream
         }
     }
 
+    public void Unpause() => Interlocked.Exchange(ref _pause, null)?.SetResult();
+
     private async Task RunAsync()
     {
         Task writing = WriteAsync();
@@ -138,6 +144,8 @@ internal sealed class SharedWatchStream
                     Receive(_call.ResponseStream.Current);
                     _streams.EnforceLimit();
                 }
+
+                await (_pause?.Task ?? Task.CompletedTask).ConfigureAwait(false);
             }
         }
         catch (Exception error)
@@ -178,7 +186,18 @@ internal sealed class SharedWatchStream
 
         MemberWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
         _progress.Note(response, watch, _confirmations);
-        watch?.Owner!.Receive(watch, response);
+        if (watch?.Owner is { IsFull: true, Purpose: WatchPurpose.Events } slow && response.Events.Count > 0)
+        {
+            // The reader continues alone. Caches and locks stay, because they would have to read their state again.
+            slow.Lose(watch, nextGroup: new object());
+        }
+
+        watch?.Owner?.Receive(watch, response);
+        if (_watches == 1 && watch?.Owner is { IsFull: true } lone && lone.Stream == this)
+        {
+            _pause = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        }
+
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
         {
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
@@ -246,7 +265,7 @@ internal sealed class SharedWatchStream
     private void Ask(int attempt)
     {
         const int LastAttempt = 6;
-        if (!_awaitsReport || _isClosed)
+        if (!_awaitsReport || _isClosed || IsPaused)
         {
             return;
         }
@@ -277,7 +296,7 @@ internal sealed class SharedWatchStream
     /// </summary>
     private void ExpectResponse(int silentSteps = 0)
     {
-        if (_awaitsResponse || !_creations.IsWaiting || _isClosed)
+        if (_awaitsResponse || !_creations.IsWaiting || _isClosed || IsPaused)
         {
             return;
         }
@@ -327,6 +346,7 @@ internal sealed class SharedWatchStream
         {
             _isClosed = true;
             Retire();
+            Unpause();
             _checkTimer.Dispose();
             _requests.Writer.Complete();
 

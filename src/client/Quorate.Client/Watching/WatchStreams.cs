@@ -92,7 +92,7 @@ internal sealed class WatchStreams(ClusterConnection cluster)
                 _open[key] = stream = new SharedWatchStream(this, watch, group, retired: () => _open.Remove(key));
             }
 
-            if (!stream.IsOverdue || spare == SpareStreams)
+            if (!stream.IsPaused && (!stream.IsOverdue || spare >= SpareStreams))
             {
                 return stream;
             }

@@ -62,6 +62,12 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
 
     public long UnreadBytes { get; set; }
 
+    /// <summary>
+    /// Whether the reader is a sixteenth of the client's limit behind. Only such a watch pauses a stream, so the limit also
+    /// bounds the number of full HTTP/2 windows.
+    /// </summary>
+    public bool IsFull => UnreadBytes > streams.Options.WatchBufferBytes / 16;
+
     /// <summary>The highest revision at which a member has confirmed the watch.</summary>
     public long ConfirmedAt { get; private set; }
 
@@ -118,6 +124,11 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
                     Current = response;
                     _unread.RemoveFirst();
                     streams.Count(this, -size);
+                    if (!IsFull && !_hasEnded)
+                    {
+                        Stream!.Unpause();
+                    }
+
                     return true;
                 }
 
@@ -193,7 +204,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         for (; UnreadBytes > bytes; _unread.RemoveLast())
         {
             Lose(_watch, nextGroup: CatchingUp);
-            Reached = null;
+            (Reached, Group) = (null, CatchingUp);
             streams.Count(this, -_unread.Last!.Value.Size);
         }
     }
