@@ -160,6 +160,23 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         Assert.Equal(11, (await old.FirstAsync()).Revision);
     }
 
+    [Theory]
+    [InlineData("k", "k")]
+    [InlineData("", "\u0001")]
+    public async Task The_liveness_check_asks_for_an_empty_range_at_a_watched_key(string prefix, string key)
+    {
+        Task<EtcdWatch> starting = StartAsync(prefix);
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await Task.WhenAll(starting, stream.AcceptAsync(10));
+        WatchCreateRequest? check = null;
+        for (int request = 0; request < 100 && check is null; request++)
+        {
+            check = (await AdvanceUntilAsync(stream.ReceiveAsync())).CreateRequest;
+        }
+
+        Assert.Equal((key, key), (check?.Key.ToStringUtf8(), check?.RangeEnd.ToStringUtf8()));
+    }
+
     [Fact]
     public async Task A_watch_leaves_a_silent_stream_although_its_connection_responds()
     {

@@ -273,7 +273,8 @@ internal sealed class SharedWatchStream
         if (attempt == 1 && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
         {
             // Silence proves nothing yet. But a live member refuses an empty range, with any token, and tells its revision.
-            ByteString key = ByteString.CopyFrom([.. any.Request.Key.Span, 1]);
+            // A key that the user may not read would be audited as a denial. The end 0 would mean all keys.
+            ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
             _creations.Add(new MemberWatch(this, owner: null, new WatchCreateRequest { Key = key, RangeEnd = key }));
         }
 
