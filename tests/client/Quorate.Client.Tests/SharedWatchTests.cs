@@ -97,7 +97,9 @@ public sealed class SharedWatchTests : MemberTests
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 2000 });
         EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
         long written = await Etcd.PutAsync("k", new byte[2000]);
-        await Eventually.HoldsAsync(() => Server.WatcherCount == 0);
+
+        // The revision exceeds the limit, so exactly one watch keeps it.
+        await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
 
         foreach (IAsyncEnumerator<WatchBatch> batches in watches.Select(watch => watch.GetAsyncEnumerator()))
         {
@@ -106,6 +108,17 @@ public sealed class SharedWatchTests : MemberTests
         }
 
         Assert.Equal((2, 100), (_streams.Count, Server.WatcherCount));
+    }
+
+    [Fact]
+    public async Task An_unread_revision_above_the_limit_outlasts_its_compaction()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 2000 });
+        await using EtcdWatch busy = await client.StartWatchAsync("k"), later = await client.StartWatchAsync("later");
+        long written = await Etcd.PutAsync("k", new byte[5000]);
+        await Etcd.PutAsync("later", "");
+        await Etcd.CompactAsync((await later.FirstAsync()).Revision);
+        Assert.Equal(written, (await busy.FirstAsync()).Revision);
     }
 
     [Fact]

@@ -192,6 +192,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     public void Deliver(WatchResponse response)
     {
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
+
+        // A revision cannot be divided, so its reader needs that memory in any case. One of any size therefore fits, but not two.
+        size = Math.Min(size, (streams.Options.WatchBufferBytes / 2) + 1);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
         streams.Count(this, size);
