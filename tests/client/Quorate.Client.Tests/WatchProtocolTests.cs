@@ -131,11 +131,15 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         await using IAsyncEnumerator<WatchBatch> batches = watch.GetAsyncEnumerator();
         await replay.PutAsync(1, "first", 7);
         Assert.Equal(7, await NextAsync());
+
+        // A report holds once a later one has arrived. The start of another watch shows that the client has the first.
+        await replay.SendAsync(new() { WatchId = -1 }, 10);
+        await Task.WhenAll(StartAsync("idle", revision: 5), replay.AcceptAsync(10));
         _time.Advance(s_check);
         await replay.SendAsync(new() { WatchId = -1 }, 10);
 
         WatchCreateRequest moved = (await settled.DropChecksAsync()).CreateRequest;
-        Assert.Equal(8, moved.StartRevision);
+        Assert.Equal(10, moved.StartRevision);
         await replay.PutAsync(1, "first", 11);
         Assert.Equal(11, await NextAsync());
         await settled.ConfirmAsync(moved.WatchId, 11);

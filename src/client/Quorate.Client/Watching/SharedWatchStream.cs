@@ -203,7 +203,9 @@ internal sealed class SharedWatchStream
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
             if (Group is not null)
             {
-                _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle());
+                // Where each watch gets a notice of its own, it knows its revision already.
+                _confirmed.Values.ToList().ForEach(caughtUp =>
+                    caughtUp.Owner?.Settle(response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0));
             }
         }
     }

@@ -55,11 +55,15 @@ internal sealed class StreamProgress(TimeProvider time, Action<WatchRequest> sen
     }
 
     /// <summary>Returns the header of the latest report that holds for the watch; null if there is none.</summary>
+    public ResponseHeader? ReachedBy(MemberWatch watch) =>
+        watch.Number > 0 && watch.Number <= _accepted?.Confirmations ? _accepted.Header : null;
+
+    /// <inheritdoc cref="ReachedBy"/>
     public ResponseHeader? Remove(MemberWatch watch)
     {
         _asked.Remove(watch);
         _queued.Remove(watch);
-        return watch.Number > 0 && watch.Number <= _accepted?.Confirmations ? _accepted.Header : null;
+        return ReachedBy(watch);
     }
 
     private void SendQueued()

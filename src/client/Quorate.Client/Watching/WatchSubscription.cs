@@ -213,11 +213,12 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     }
 
     /// <summary>Joins the settled watches once the reader has caught up too. Moving an idle watch saves nothing.</summary>
-    public void Settle()
+    /// <param name="reached">A recent revision to start at, since that of the last event may be compacted; null to wait.</param>
+    public void Settle(long? reached)
     {
-        if (UnreadBytes == 0 && (_hasEvents || Group != CatchingUp) && _successor is null)
+        if (reached is not null && UnreadBytes == 0 && (_hasEvents || Group != CatchingUp) && _successor is null)
         {
-            Move(streams.StreamFor(this, group: null, _options), _next.Now);
+            Move(streams.StreamFor(this, group: null, _options), Math.Max(_next.Now, reached.Value));
         }
     }
 
