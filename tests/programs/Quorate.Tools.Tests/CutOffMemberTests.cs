@@ -41,8 +41,8 @@ public sealed class CutOffMemberTests
         var partition = new Partition(1);
         (int code, string output, string error) = await RunAsync(partition, "elect", "-l", "chair");
 
-        // The successor comes from the watch. The second read follows the end of that watch.
-        Assert.Equal([0, 0], partition.Reads);
+        // The successor comes from the watch. Each read continues at the last revision that was seen.
+        Assert.Equal([1, 9], partition.Reads);
         Assert.Equal((1, "chair/1\nold\nchair/2\nnew\nchair/2\nproclaimed\nchair/3\nwaiting\n"), (code, output));
         Assert.EndsWith("Error: elect: observer lost\n", error);
     }
