@@ -58,7 +58,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     /// <summary>What the data leaves for all other parts.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
-    /// <summary>What calls hold for good: streams, the budget's half of the watchers, and their routes in the hub.</summary>
+    /// <summary>
+    /// The bytes of long-lived calls, beyond <see cref="HeapPart.Watchers"/>. That part is half of each watcher's size. The other
+    /// half is charged to the budget, and the watcher's route in the hub takes about another quarter.
+    /// </summary>
     public long LastingCalls => StreamBytes() + (SizeOf(HeapPart.Watchers) / 2 * 3);
 
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>

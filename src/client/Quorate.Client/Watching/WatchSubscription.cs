@@ -28,7 +28,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private MemberWatch? _watch;
     private MemberWatch? _successor;
 
-    /// <summary>The first revision that has not been delivered, and its value when <see cref="_watch"/> took over.</summary>
+    /// <summary>The first revision that has not been delivered, and its value at the last switch to a successor.</summary>
     private (long Now, long AtMove) _next;
     private bool _hasEvents;
     private bool _hasEnded;
@@ -166,7 +166,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
             watch.Start = watch.Request.StartRevision > 0 ? watch.Request.StartRevision : response.Header.Revision + 1;
             if (watch == _successor)
             {
-                streams.After(s_trial, streams.Options.TimeProvider, () => TakeOver(watch));
+                streams.After(s_trial, streams.Options.TimeProvider, () => SwitchToSuccessor(watch));
                 return;
             }
 
@@ -175,7 +175,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         }
         else if (response.Events.Count > 0)
         {
-            TakeOver(watch);
+            SwitchToSuccessor(watch);
             foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
             {
                 (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
@@ -251,14 +251,14 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     }
 
     /// <summary>
-    /// Creates a successor while the current watch goes on. If a token, a limit or a compaction stops it, nothing changes, and it
-    /// is not tried again. It starts no later than the first undelivered revision, and drops what has been delivered when it
-    /// takes over, so no event is lost or repeated.
+    /// Creates a successor while the current watch keeps delivering. If the member refuses the successor, the current watch
+    /// stays, and the move is not retried. The successor starts no later than the first undelivered revision, and drops the
+    /// events that were delivered before the switch, so no event is lost or repeated.
     /// </summary>
     private void Move(SharedWatchStream target, long start) =>
         _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = start });
 
-    private void TakeOver(MemberWatch watch)
+    private void SwitchToSuccessor(MemberWatch watch)
     {
         if (watch == _successor && !watch.IsRemoved)
         {

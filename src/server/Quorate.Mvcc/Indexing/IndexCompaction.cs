@@ -5,6 +5,7 @@ namespace Quorate.Mvcc.Indexing;
 /// Keys move between runs and histories meanwhile, so the order matters. It first visits all runs. Whatever is packed from then
 /// on loses its obsolete revisions too, so afterwards no run has any, and none can pass them on to a new history. The visit to
 /// the histories therefore finds all that remain. Each step begins in the newest view: one view would keep all that is replaced.
+/// The exception is a slow reader: runs that are skipped for its sake keep their obsolete revisions, which costs only memory.
 /// </remarks>
 internal sealed class IndexCompaction
 {
@@ -13,7 +14,7 @@ internal sealed class IndexCompaction
     private readonly long _revision;
     private readonly double? _leastSaving;
 
-    /// <summary>The steps left for packing. Without a limit, a client that adds keys quickly could prolong it for ever.</summary>
+    /// <summary>The steps left for packing. The limit ends the pass even while a client keeps adding keys.</summary>
     private long _packingSteps;
 
     private byte[]? _nextRun = [];
@@ -91,7 +92,7 @@ internal sealed class IndexCompaction
             // Later keys do not count toward the step, or it could never end while a client creates keys quickly.
             (count, bytes) = history.Oldest.Main <= _revision ? (count - 1, bytes + history.Size) : (count, bytes);
 
-            // This step may have replaced the history already, when it met it in the tree.
+            // A history can be both in the tree and in a run. This step may have replaced it already, so look it up again.
             _index.Compact(inRun && history.IsInTree ? _index.GetOrAdd(history.Key) : history, _revision);
         }
 

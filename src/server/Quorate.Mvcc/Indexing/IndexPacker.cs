@@ -21,8 +21,14 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     private const int ChangesPerUrgentStep = 16;
 
     private const int MaxStepsInARow = 16;
+
+    /// <summary>However full memory is, a write copies a run only to save this share of the run's size.</summary>
     private const double MinSaving = 0.15;
+
+    /// <summary>Above this <see cref="Fullness"/>, passes are thorough: they also pack keys with several revisions.</summary>
     private const double Tight = 0.5;
+
+    /// <summary>Above this <see cref="Fullness"/>, passes run faster, and no longer spare slow readers.</summary>
     private const double Urgent = 0.75;
 
     private readonly Revision[] _kept = new Revision[PackedRunBuilder.MaxRevisions];
@@ -62,6 +68,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// <param name="changes">The number of keys that were changed.</param>
     public void Pack(int changes, long revision)
     {
+        // Computing the fullness asks all holders of memory, so it is done only when a step could be due.
         int before = _credit;
         _credit += changes;
         if (_credit / ChangesPerUrgentStep == before / ChangesPerUrgentStep)

@@ -65,7 +65,7 @@ internal sealed class PackedRunBuilder(int length)
     /// <summary>Adds a key of another run, without the revisions that a compaction has removed.</summary>
     public void Add(PackedRun run, int index, long compacted)
     {
-        // A history has all revisions of its key. The run must only go on counting the key as live or as deleted.
+        // A history has all revisions of its key. The run keeps only the put and the tombstone, for its count of live keys.
         KeyHistory? history = run.HistoryAt(index);
         int count = 0;
         foreach (ulong bits in history is null ? run.EarlierAt(index) : default)
