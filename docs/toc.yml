@@ -72,6 +72,7 @@
     - href: reference/http.md
     - href: reference/compatibility.md
     - href: reference/backup-format.md
+    - href: reference/data-directory.md
     - href: reference/systems.md
     - href: reference/releases.md
     - href: ../CHANGELOG.md
@@ -81,6 +82,7 @@
     - href: architecture.md
     - href: internals/requests.md
     - href: internals/consensus.md
+    - href: internals/lifecycle.md
     - href: internals/storage.md
     - href: internals/scheduling.md
     - href: internals/supervision.md

@@ -87,6 +87,10 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public ulong AppliedIndex => Queues.Waiters.Applied;
 
     /// <summary>Completes when the member has published its name and client URLs.</summary>
+    public TaskCompletionSource Published { get; } =
+        new(options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None);
+
+    /// <summary>Completes when the member may serve clients.</summary>
     public Task Ready => _ready.Task;
 
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;

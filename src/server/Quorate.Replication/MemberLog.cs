@@ -25,4 +25,19 @@ internal sealed class MemberLog(Action<LogLevel, string, IReadOnlyList<(string K
     public (string Key, object? Value) Local => ("local-member-id", LocalId);
 
     public (string Key, object? Value) Cluster => ("cluster-id", ClusterId);
+
+    /// <summary>Logs the failure of a write that must not end the member, for example because its disk is full.</summary>
+    internal bool TryStore(string failure, Action write)
+    {
+        try
+        {
+            write();
+            return true;
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            Error(failure, ("error", error.Message));
+            return false;
+        }
+    }
 }

@@ -37,29 +37,21 @@ public sealed record MemberOptions
     public bool JoinsExisting { get; init; }
 
     /// <summary>Whether the member has --join, so that it gets its id by itself.</summary>
-    internal bool UsesJoin { get; init; }
+    internal bool UsesJoin => JoinUrls.Count > 0;
+
+    /// <summary>The first URLs of --join, as many as fit into the member's report.</summary>
+    internal IReadOnlyList<string> JoinUrls { get; init => field = [.. value.Take(5)]; } = [];
 
     internal SharedSettings SharedSettings { get; init; }
 
     /// <summary>Whether all data directories beside its own are earlier or later ones of this member.</summary>
     internal bool FencesSiblings { get; init; }
 
-    /// <summary>Gets the member's peer URLs from its data, before it serves anybody. It throws to refuse the start.</summary>
-    internal Action<IReadOnlyList<string>>? CheckStoredPeerUrls { get; init; }
-
     /// <summary>For a first start with --join, the cluster that lists this member as a learner; otherwise null.</summary>
     internal RemoteCluster? Enrolled { get; init; }
 
-    /// <summary>
-    /// Gets the member's id, cluster and lineage when the data directory is open, before anything is sent. Its result replaces
-    /// <see cref="CompatVersion"/>.
-    /// </summary>
-    internal Func<ulong, ClusterView, Lineage?, Task<Version>>? Opened { get; init; }
-
-    /// <summary>
-    /// Called like <see cref="Opened"/>, when the member has published itself and serves no client yet. An error ends the member.
-    /// </summary>
-    internal Func<ulong, ClusterView, Lineage?, CancellationToken, Task<Exception?>>? Published { get; init; }
+    /// <summary>Whether the member is not ready once it has published itself, but only when its owner says so.</summary>
+    internal bool AwaitsAdmission { get; init; }
 
     /// <summary>The value of --zone; empty for none.</summary>
     internal string Zone { get; init; } = "";
@@ -284,6 +276,8 @@ public sealed record MemberOptions
 
     /// <summary>How long the output of the log has not accepted the present line; null if the log cannot stall.</summary>
     public Func<TimeSpan>? LogStepDuration { get; init; }
+
+    internal MemberRecord Record => new(Files, DataDirectory);
 
     internal NumberFile NumberFileOf(string name) => new(Files, $"{DataDirectory}/member/{name}",
         error => Log?.Invoke(LogLevel.Warn, "failed to access a file", [("error", error.Message)]));

@@ -11,14 +11,15 @@ internal static class PeerQuestions
 
     /// <summary>Returns the first response, or null. It asks at all URLs at once, so that a dead one delays nothing.</summary>
     public static async Task<RemoteCluster?> AskAsync(this IPeerTransport transport, IReadOnlyList<string> urls,
-        CancellationToken cancellation, TimeSpan? timeout = null)
+        CancellationToken cancellation, TimeSpan? timeout = null, Predicate<RemoteCluster>? accepts = null)
     {
         List<Task<RemoteCluster?>> asked =
             [.. urls.Select(url => transport.GetClusterAsync([url], timeout ?? s_timeout, cancellation))];
         RemoteCluster? answer = null;
         while (answer is null && asked.Count > 0)
         {
-            answer = await asked.TakeFirstAsync().ConfigureAwait(false);
+            answer = await asked.TakeFirstAsync().ConfigureAwait(false) is { } told && accepts?.Invoke(told) != false
+                ? told : null;
         }
 
         return answer;

@@ -1,4 +1,5 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Server.Membership;
 
 namespace Quorate.Replication;
 
@@ -20,13 +21,15 @@ internal sealed class PeerReports
 
     /// <summary>Whether there is a fault, whose end should be noticed soon.</summary>
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
-        || each.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
+        || each.Response?.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
 
     /// <summary>The other voter that can hold the least data, and how many bytes. A silent one counts without clients.</summary>
     public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
     /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
-    public ContactListResponse? ReportOf(ulong id) => _entries.GetValueOrDefault(id)?.Report;
+    public ContactListResponse? ReportOf(ulong id) => ResponseOf(id)?.Report;
+
+    public RemoteCluster? ResponseOf(ulong id) => _entries.GetValueOrDefault(id)?.Response;
 
     /// <summary>The condition of a member if this member's connections do not show it; otherwise null.</summary>
     public MemberCondition? ConditionOf(ulong id) => _entries.GetValueOrDefault(id)?.Condition;
@@ -46,7 +49,7 @@ internal sealed class PeerReports
         // An election delays all members.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
-            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id), IdleLimitOf(member.Id)));
+            member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id), IdleLimitOf(member.Id)));
         _smallestVoter = local.Cluster.Voters.Select(voter => Tuple.Create(voter.Id, DataLimitOf(voter.Id)))
             .MinBy(voter => voter.Item2) ?? _smallestVoter;
 
@@ -73,7 +76,7 @@ internal sealed class PeerReports
         };
     }
 
-    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition, long IdleLimit);
+    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, long IdleLimit);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

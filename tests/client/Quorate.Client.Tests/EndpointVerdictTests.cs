@@ -29,6 +29,14 @@ public sealed class EndpointVerdictTests
     }
 
     [Fact]
+    public void A_member_that_was_just_replaced_is_no_second_cluster()
+    {
+        _cluster.Strangers[4] = new ModelCluster(4) { TellsContacts = true };
+
+        Assert.Empty(Judge(_cluster.Connect(1, 4)).Concerns);
+    }
+
+    [Fact]
     public async Task Each_address_of_a_name_is_asked_and_one_that_responds_is_enough()
     {
         await using var client = new EtcdClient(new EtcdClientOptions

@@ -61,7 +61,10 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
     {
         null => null,
         { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
-        { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id) =>
+
+        // A member of this cluster that was just removed or added is not listed either. It has the same lineage, or has exited.
+        { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id)
+            && (response.History != 0 ? response.History != look.History : response.Failure is null) =>
             $"member {id:x}, which this cluster does not list",
         _ when LacksLeader(look, response) || (look.History != 0 && response.History != 0 && look.History != response.History) =>
             "another cluster with the same ID",
@@ -117,6 +120,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
             StatusResponse status = await direct.CallAsync(endpoint, (calls, options) => new Maintenance.MaintenanceClient(calls)
                 .StatusAsync(new StatusRequest(), options), cancellation, address).ConfigureAwait(false);
             response = response with { Header = status.Header };
+            response = response with { History = await AskLineageAsync(endpoint, address).ConfigureAwait(false) };
             if (status is { IsLearner: true } or { Leader: 0 })
             {
                 return response;
@@ -124,14 +128,25 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
             MemberListResponse list = await direct.CallAsync(endpoint, (calls, options) => new Cluster.ClusterClient(calls)
                 .MemberListAsync(new() { Linearizable = true }, options), cancellation, address).ConfigureAwait(false);
-            response = response with { Members = list.Members };
-            ContactListResponse report = await direct.CallAsync(endpoint, (calls, options) => new Contacts.ContactsClient(calls)
-                .ContactListAsync(new(), options), cancellation, address).ConfigureAwait(false);
-            return response with { History = report.History };
+            return response with { Members = list.Members };
         }
         catch (EtcdException error)
         {
             return response with { Failure = error.GetBaseException() is SocketException cause ? cause.Message : error.Message };
+        }
+    }
+
+    private async Task<ulong> AskLineageAsync(string endpoint, IPAddress? address)
+    {
+        try
+        {
+            return (await direct.CallAsync(endpoint, (calls, options) => new Contacts.ContactsClient(calls)
+                .ContactListAsync(new(), options), cancellation, address).ConfigureAwait(false)).History;
+        }
+        catch (EtcdException error) when (!error.IsTransient)
+        {
+            // Go etcd does not have this service.
+            return 0;
         }
     }
 

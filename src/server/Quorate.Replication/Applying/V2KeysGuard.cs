@@ -41,7 +41,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
         if (!_hasReported)
         {
             _hasReported = true;
-            new V2LossFile(local.Options.Files, local.Options.DataDirectory).Create();
+            local.Options.Record.V2Loss.Write();
             local.Log.Error(
                 "ignored a write of the v2 API: this member lacks the key, and its snapshots delete it on other members",
                 ("found-in", place), ("index", index), ("remedy", V2Keys.Remedy));

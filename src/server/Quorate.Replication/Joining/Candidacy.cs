@@ -15,7 +15,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     /// <summary>A learner without a place stays this long, because an operator may have added it, and promote it.</summary>
     private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(15);
 
-    private readonly SpareCopy _copy = new(options.Files, options.DataDirectory, options.LogDirectory);
+    private readonly SpareCopy _copy = SpareCopy.In(options);
     private long? _needlessSince;
 
     /// <summary>Called before a member removes its former id, so that a cluster above --voters does not shrink.</summary>

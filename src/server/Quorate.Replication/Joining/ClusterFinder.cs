@@ -10,10 +10,6 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transport)
 {
-    /// <summary>What is left to do if a cluster has lost its quorum.</summary>
-    public const string Recovery = "start the missing members. If most members are gone for good, stop the others, and run "
-        + "`etcdutl recover DATA_DIR...` with their data directories";
-
     /// <summary>One look in this many waits for every endpoint in full, because one that has failed may only be slow.</summary>
     private const int PatientLooks = 16;
 
@@ -28,17 +24,14 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     private int _turn;
 
     /// <summary>Returns the answers of all members at the URLs, and why the other addresses gave none.</summary>
-    /// <param name="ownUrls">The client URLs of this member, if it must not ask itself.</param>
+    /// <param name="selects">Chooses the addresses. A member that is starting would wait in vain for its own.</param>
     public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
-        CancellationToken cancellation, IReadOnlyList<string>? ownUrls = null)
+        CancellationToken cancellation, Func<JoinEndpoint, bool>? selects = null)
     {
         HashSet<JoinEndpoint> failed = ++_looks % PatientLooks == 0 ? [] : _failed;
         Outcome<MemberListing>[] outcomes = await Outcome<MemberListing>.OfAllAsync(network, urls, endpoint =>
-        {
-            endpoint.ThrowIfAmong(ownUrls ?? []);
-            return network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : s_timeout,
-                cancellation);
-        }, cancellation).ConfigureAwait(false);
+            network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : s_timeout,
+                cancellation), cancellation, selects).ConfigureAwait(false);
         List<MemberListing> answers = [.. outcomes.Select(each => each.Answer).OfType<MemberListing>()];
         _failed = answers.Count == 0 ? [] : [.. outcomes.Where(each => each.Answer is null).Select(each => each.Endpoint)];
         return (answers, [.. outcomes.Where(each => each.Answer is null)]);
@@ -60,13 +53,6 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             .FindAll(answer => answer.ClusterId == last.ClusterId);
     }
 
-    /// <summary>Returns the lineage of each member that has answered; null where its peer port does not tell one.</summary>
-    public Task<Lineage?[]> AskLineagesAsync(List<MemberListing> answers, CancellationToken cancellation) =>
-        Task.WhenAll(answers.Select(async answer => answer.Sender is { } sender
-            && await AskPeerAsync(sender, cancellation).ConfigureAwait(false) is { } told && told.ClusterId == answer.ClusterId
-                ? told.Lineage
-                : null));
-
     public async Task CheckOneClusterAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
         if (answers.Find(answer => answer.ClusterId != answers[0].ClusterId) is { } other)
@@ -85,7 +71,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             return;
         }
 
-        Lineage?[] lineages = await AskLineagesAsync(answers, cancellation).ConfigureAwait(false);
+        Lineage?[] lineages = await Task.WhenAll(answers.Select(async each =>
+            (await each.AskSenderAsync(transport, cancellation).ConfigureAwait(false)).Lineage)).ConfigureAwait(false);
         int first = Array.FindIndex(lineages, lineage => lineage is not null);
         if (first >= 0 && Array.FindIndex(lineages, lineage => Lineage.Differ(lineages[first], lineage)) is >= 0 and int second)
         {
@@ -168,7 +155,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
                 string.Join("; ", faults),
                 voters.All(voter => voter.PeerUrls.AreOnLoopback()) && network.IsOnOtherHost(listing.Endpoint)
                     ? $"{Preflight.Loopback}: restart the voters with --join and without URLs on localhost"
-                    : $"check the firewall and this member's --peer-* certificates, or {Recovery}");
+                    : "check the firewall and this member's --peer-* certificates", mayLackQuorum: true);
     }
 
     /// <summary>Returns what answers at the peer URLs of a member; null if no running member does.</summary>
@@ -205,5 +192,6 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         new("waiting, because there are two clusters with the same id", $"{one} has lineage {ofOne}, and {other} {ofOther}",
             Lineage.Advice);
 
-    private static WaitException NoQuorum(string cause) => new("waiting for the cluster to have a quorum", cause, Recovery);
+    private static WaitException NoQuorum(string cause) =>
+        new("waiting for the cluster to have a quorum", cause, "check the network", mayLackQuorum: true);
 }

@@ -98,7 +98,7 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
         if (_candidacy is not null)
         {
-            new SpareCopy(options.Files, options.DataDirectory, options.LogDirectory).Begin(own.Id);
+            SpareCopy.In(options).Begin(own.Id);
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),

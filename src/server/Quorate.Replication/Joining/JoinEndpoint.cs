@@ -1,5 +1,3 @@
-using Grpc.Core;
-
 namespace Quorate.Replication.Joining;
 
 /// <summary>The client port of one member.</summary>
@@ -13,15 +11,6 @@ internal sealed record JoinEndpoint(string Url, string? Address = null)
     /// <summary>Whether one of the URLs names this endpoint, by its host name or its address.</summary>
     public bool IsAmong(IEnumerable<string> urls) =>
         urls.Any(url => url == Url || (Parse(url) is { } uri && uri.DnsSafeHost == Address && uri.Port == Parse(Url)?.Port));
-
-    /// <summary>A member that is starting would wait in vain for its own port.</summary>
-    public void ThrowIfAmong(IEnumerable<string> ownUrls)
-    {
-        if (IsAmong(ownUrls))
-        {
-            throw new EtcdException(StatusCode.Unavailable, "it is this member");
-        }
-    }
 
     public override string ToString() => Address is null ? Url : $"{Url} ({Address})";
 }

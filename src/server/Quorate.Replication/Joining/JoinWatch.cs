@@ -1,5 +1,6 @@
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -8,13 +9,15 @@ using Member = Quorate.Server.Replication.Member;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Repeats the checks of joining while a member runs, and changes nothing. It reports what would keep this member from returning
-/// after a lost disk, and what keeps the other members behind its --join from joining now.
+/// Keeps asking the hosts behind --join while a member runs, and passes their responses to the gate. It also reports what would
+/// keep this member from returning after a lost disk, and what keeps the other hosts from joining now.
 /// </summary>
-internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport)
+internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
+    RunGate gate)
 {
     private const int TicksPerRound = 30;
     private const int TicksAfterChange = 8;
+    private const int TicksPerRetry = 3;
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 
@@ -23,47 +26,71 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private readonly MemberOptions _options = member.Options;
     private readonly ClusterFinder _finder = new(network, transport);
-    private readonly string? _mark = new VersionFile(member.Options).ReadMark();
+    private readonly string[] _mark = member.Options.Record.Joined.Read();
     private (ulong Revision, long Timestamp, string? Refusal)? _login;
     private bool _wasAlone;
+
+    /// <summary>The hosts that the last round has not accounted for. They may be cut off, and return with other data.</summary>
+    private JoinEndpoint[] _silent = [];
 
     public async Task RunAsync()
     {
         ClusterView? seen = null;
         bool hadAuthentication = false;
-        for (int ticksLeft = TicksPerRound; ; ticksLeft--)
+        for (long tick = 1, due = TicksPerRound; ; tick++)
         {
             await _options.Time.PauseAsync(_options.Time.Coalesce(s_tick), member.Ending).ConfigureAwait(false);
             if (!member.IsReady || !ReferenceEquals(seen, member.Cluster))
             {
-                (seen, ticksLeft) = (member.Cluster, TicksAfterChange);
+                (seen, due) = (member.Cluster, tick + TicksAfterChange);
             }
 
-            if (member.IsReady && (ticksLeft <= 0 || hadAuthentication != member.Auth.IsEnabled))
+            if (member.IsReady && (tick >= due || hadAuthentication != member.Auth.IsEnabled))
             {
-                (hadAuthentication, ticksLeft) = (member.Auth.IsEnabled, TicksPerRound);
+                (hadAuthentication, due) = (member.Auth.IsEnabled, tick + TicksPerRound);
                 await CheckAsync(member.Cluster).ConfigureAwait(false);
+            }
+            else if (tick % TicksPerRetry == 0 && (member.LeaderId == 0 || _silent.Length > 0))
+            {
+                await LookAsync(member.LeaderId == 0 ? null : _silent).ConfigureAwait(false);
             }
         }
     }
 
-    private async Task CheckAsync(ClusterView view)
+    /// <param name="only">The endpoints to ask; null for all.</param>
+    private async Task<(Outcome<HostState>[] Hosts, List<Outcome<MemberListing>> Failures)> LookAsync(JoinEndpoint[]? only)
     {
-        member.Findings.Report("disk", FindReplacedDirectory());
-        member.Findings.Report("version", FindRisingVersion(view), _ => member.Cluster.Version == view.Version);
-        member.Findings.Report("learners", FindFullLearners(view), _ => ReferenceEquals(member.Cluster, view));
-        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
-            await _finder.AskAllAsync(settings.Urls.Except(_options.ClientUrls), member.Ending).ConfigureAwait(false);
+        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) = await _finder.AskAllAsync(
+            settings.Urls.Except(_options.ClientUrls), member.Ending,
+            endpoint => only?.Contains(endpoint) ?? !endpoint.IsAmong(_options.ClientUrls)).ConfigureAwait(false);
 
         // A load balancer on another host may lead to another member next time.
         answers.RemoveAll(each => each.MemberId == member.Id && !network.IsOnOtherHost(each.Endpoint));
+        Outcome<HostState>[] hosts = await Task.WhenAll(answers.Select(answer => Outcome<HostState>
+            .OfAsync(answer.Endpoint, _ => answer.AskSenderAsync(transport, member.Ending)))).ConfigureAwait(false);
+        gate.Enforce(member, hosts);
+        return (hosts, failures);
+    }
+
+    private async Task CheckAsync(ClusterView view)
+    {
+        bool IsCurrent(Concern concern) => ReferenceEquals(member.Cluster, view);
+
+        member.Findings.Report("disk", FindReplacedDirectory());
+        member.Findings.Report("version", FindRisingVersion(view), _ => member.Cluster.Version == view.Version);
+        member.Findings.Report("learners", FindFullLearners(view), IsCurrent);
+        (Outcome<HostState>[] hosts, List<Outcome<MemberListing>> failures) = await LookAsync(only: null).ConfigureAwait(false);
+        string[] known = [.. ((IMember)member).Report.Spares.SelectMany(spare => spare.ClientUrls),
+            .. view.Sorted.Where(peer => transport.ActiveSince(peer.Id) is not null).SelectMany(peer => peer.ClientUrls)];
+        _silent = [.. failures.Where(each => each.Error is not JoinFlagException).Select(each => each.Endpoint)
+            .Where(endpoint => !endpoint.IsAmong(known))];
 
         // A smaller cluster has no quorum after the loss of a disk, whatever its flags are.
-        string? stranger = await FindOtherClusterAsync(answers).ConfigureAwait(false);
+        string? stranger = FindOtherCluster(hosts);
         string? obstacle = view.Voters.Length < 3 ? null
-            : stranger ?? await FindObstacleAsync(view, answers, failures).ConfigureAwait(false);
+            : stranger ?? await FindObstacleAsync(view, hosts.FirstOrDefault()?.Endpoint, failures).ConfigureAwait(false);
         member.Findings.Report("stranger",
-            stranger is null || obstacle is not null ? [] : [new Concern(ConcernKind.OtherCluster, 0, stranger)]);
+            stranger is null || obstacle is not null ? [] : [new Concern(ConcernKind.OtherCluster, 0, stranger)], IsCurrent);
         member.Findings.Report("rejoin", obstacle is null ? []
             : [new Concern(ConcernKind.CannotRejoin, member.Id, $"{_options.Name} cannot rejoin after a lost disk: {obstacle}")]);
 
@@ -71,14 +98,14 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
             .OfAsync(failure.Endpoint, endpoint => network.DescribeAsync(endpoint, member.Ending)))).ConfigureAwait(false);
         member.Findings.Report("waiting", others.Select(each => each.Answer).Where(each => each?.Problem is not null)
             .Select(each => new Concern(ConcernKind.JoinWaits, 0, $"{each!.Name} is waiting to join: {each.Problem}")),
-            _ => member.Cluster.Voters.Length <= view.Voters.Length);
+            IsCurrent);
     }
 
     private Concern[] FindReplacedDirectory()
     {
         try
         {
-            return new VersionFile(_options).ReadMark() == _mark ? []
+            return _options.Record.Joined.Read().SequenceEqual(_mark) ? []
                 : [new Concern(ConcernKind.DirectoryReplaced, member.Id, $"{_options.DataDirectory} of {_options.Name} was "
                     + "deleted, or a disk was mounted over it, so the member cannot restart from it. Save a snapshot. Then, if "
                     + "the others have a quorum, stop the member, move that directory away, and start it again")];
@@ -105,23 +132,18 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
                 + "setting and restart the member")]
             : [];
 
-    private async Task<string?> FindOtherClusterAsync(List<MemberListing> answers)
-    {
-        Lineage?[] lineages = await _finder.AskLineagesAsync(answers, member.Ending).ConfigureAwait(false);
-        MemberListing? stranger = answers.Where((answer, index) => answer.ClusterId != member.ClusterId
-            || Lineage.Differ(lineages[index], member.Lineage)).FirstOrDefault();
-        return stranger is null ? null
-            : $"{stranger.Endpoint} belongs to another cluster, {stranger.ClusterId:x}. If a restore or recovery has missed "
-                + "some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join";
-    }
+    private string? FindOtherCluster(Outcome<HostState>[] hosts) => hosts
+        .Where(each => each.Answer!.ClusterId != member.ClusterId || Lineage.Differ(each.Answer.Lineage, member.Lineage))
+        .Select(each => $"{each.Endpoint} belongs to another cluster, {each.Answer!.ClusterId:x}. If a restore or recovery has "
+            + "missed some hosts, stop the cluster that you do not want. Otherwise take that URL out of --join").FirstOrDefault();
 
-    private async Task<string?> FindObstacleAsync(ClusterView view, List<MemberListing> answers,
+    private async Task<string?> FindObstacleAsync(ClusterView view, JoinEndpoint? endpoint,
         List<Outcome<MemberListing>> failures)
     {
         ClusterMember[] voters = [.. view.Voters.Where(each => each.Id != member.Id)];
         bool wasAlone = _wasAlone;
-        _wasAlone = answers.Count == 0 && voters.All(each => transport.ActiveSince(each.Id) is not null);
-        if (answers.Count == 0)
+        _wasAlone = endpoint is null && voters.All(each => transport.ActiveSince(each.Id) is not null);
+        if (endpoint is null)
         {
             // Silence counts only if it lasts while all voters run.
             string alone = string.Join("; ", failures.Select(each => $"{each}").Prepend("its --join leads to no other voter"));
@@ -129,10 +151,8 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
                 ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);
         }
 
-        RemoteCluster?[] told =
-            await Task.WhenAll(voters.Select(voter => _finder.AskPeerAsync(voter, member.Ending))).ConfigureAwait(false);
-        JoinEndpoint endpoint = answers[0].Endpoint;
-        return new Preflight(settings, _options, network).FindProblem([endpoint], [.. told.OfType<RemoteCluster>()])?.Explanation
+        RemoteCluster[] told = [.. voters.Select(voter => member.PeerReports.ResponseOf(voter.Id)).OfType<RemoteCluster>()];
+        return new Preflight(settings, _options, network).FindProblem([endpoint], told)?.Explanation
             ?? await FindRefusalAsync(endpoint).ConfigureAwait(false);
     }
 

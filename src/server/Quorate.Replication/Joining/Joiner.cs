@@ -1,6 +1,9 @@
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -14,19 +17,20 @@ namespace Quorate.Replication.Joining;
 /// request. It uses no clock, disk or socket except through its arguments, so the simulator can run it. One instance serves one
 /// run of the process.
 /// </summary>
-internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoinNetwork network)
+internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
     private const string IsStarting = "is starting, or already has data";
 
     private readonly MemberOptions _options = options with
     {
-        UsesJoin = true,
+        JoinUrls = settings.Urls,
         InitialCluster = [],
         JoinsExisting = false,
         StaysLearner = settings.StaysLearner,
         CanBeSpare = settings.Voters > 0,
     };
 
+    private readonly ClusterFinder _finder = new(network, transport);
     private readonly MemberLog _log = new(options.Log);
     private readonly string _run = NewToken(options.Random);
     private readonly Lock _gate = new();
@@ -48,40 +52,49 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     public Task Settled { get; private set; } = Task.CompletedTask;
 
     /// <summary>
-    /// Waits until the member has an id, and starts it like <see cref="Member.StartAsync"/>. Throws a
+    /// Waits until the member has data or an id, and returns the options to open it with. Throws a
     /// <see cref="BootstrapException"/> if waiting cannot help, and a <see cref="DataAppearedException"/> if the start must be
-    /// repeated. Until it returns, the peer port must answer no request.
+    /// repeated. Until the member has started, the peer port must answer no request.
     /// </summary>
-    public async Task<Member> StartAsync(IPeerTransport transport, CancellationToken cancellation,
-        Action<Member>? identified = null)
+    public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
-        var finder = new ClusterFinder(network, transport);
-        var split = new SplitCheck(settings, _options, network, transport);
-        CopyIn(_options).FinishDiscarding();
-        MemberOptions start;
+        SpareCopy.In(_options).FinishDiscarding();
         if (settings.EmptyDirectory is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
-            start = _options with
-            {
-                Opened = (id, cluster, lineage) => PrepareRestartAsync(finder, split, id, cluster, lineage, cancellation),
-                Published = split.CheckBeforeServingAsync,
-            };
-        }
-        else
-        {
-            EmptyDirectory directory = settings.EmptyDirectory
-                ?? new EmptyDirectory(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
-            directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
-            _directory = directory;
-            start = await WaitForIdAsync(finder, transport, cancellation).ConfigureAwait(false);
-            _directory = null;
-            new VersionFile(_options).Write(start.CompatVersion);
+            return _options;
         }
 
-        Member member = await Member.StartAsync(start, transport, cancellation, identified).ConfigureAwait(false);
-        Settled = new Settling(settings, member, network, transport, split).RunAsync();
-        member.Options.Supervisor.Run("join-checks", new JoinWatch(settings, member, network, transport).RunAsync, member.Ending);
+        EmptyDirectory directory = settings.EmptyDirectory
+            ?? new EmptyDirectory(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
+        directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
+        _directory = directory;
+        MemberOptions start = await WaitForIdAsync(cancellation).ConfigureAwait(false);
+        _directory = null;
+        RecordVersion(start.CompatVersion);
+        return start;
+    }
+
+    /// <summary>Starts the member, unless its data must not run beside the hosts behind --join.</summary>
+    /// <param name="factory">Made from the result of <see cref="PrepareAsync"/>.</param>
+    public async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified, CancellationToken cancellation)
+    {
+        var gate = new RunGate(settings, _options, network, transport);
+        if (factory.Options is { Enrolled: null, InitialCluster: [] })
+        {
+            Bootstrapped data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
+            HostState[] others = await gate.CheckStartAsync(data.Id, data.Cluster.View, data.Lineage.Current, cancellation)
+                .ConfigureAwait(false);
+            Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
+            factory.Options = factory.Options with { CompatVersion = version, AwaitsAdmission = gate.IsColdStart };
+        }
+
+        Member member = await Member.StartAsync(factory, identified, cancellation).ConfigureAwait(false);
+        Supervisor tasks = member.Options.Supervisor;
+        Task admitted =
+            gate.IsColdStart ? tasks.RunAsync("admission", () => gate.AdmitAsync(member), member.Ending) : Task.CompletedTask;
+        Settled = new JoinCompletion(settings, member, network, transport, admitted).RunAsync();
+        tasks.Run("join-checks", new JoinWatch(settings, member, network, transport, gate).RunAsync, member.Ending);
         return member;
     }
 
@@ -95,7 +108,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         if (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped))
         {
-            CopyIn(stopped.Options).Discard();
+            SpareCopy.In(stopped.Options).Discard();
             return stopped.Id;
         }
 
@@ -104,19 +117,12 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return 0;
         }
 
-        MemberOptions options = stopped.Options;
-        IReadOnlyList<string> names = options.Files.List(options.LogDirectory);
-        foreach (string name in names.Where(name => name.EndsWith(".wal", StringComparison.Ordinal)))
-        {
-            options.Files.Delete($"{options.LogDirectory}/{name}");
-        }
-
-        options.Files.SyncDirectory(options.LogDirectory);
+        SpareCopy.In(stopped.Options).DeleteLog();
         return stopped.Id;
     }
 
     /// <summary>Whether a member has come as a spare, and does not know of a vote yet.</summary>
-    public static bool IsSpare(Member member) => member.Options.CanBeSpare && CopyIn(member.Options).IsOf(member.Id);
+    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareCopy.In(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>
@@ -152,16 +158,16 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    private static SpareCopy CopyIn(MemberOptions options) => new(options.Files, options.DataDirectory, options.LogDirectory);
-
     private static string NewToken(Random random) => $"{random.NextInt64():x16}{random.NextInt64():x16}";
+
+    private void RecordVersion(Version version) =>
+        _options.Record.Joined.Write(version.ToString(2), $"{_options.Random.NextInt64():x16}");
 
     private string? FindOtherData() => _options.FencesSiblings ? new SiblingDirectories(_options).DescribeData() : null;
 
     private string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 
-    private async Task<MemberOptions> WaitForIdAsync(ClusterFinder finder, IPeerTransport transport,
-        CancellationToken cancellation)
+    private async Task<MemberOptions> WaitForIdAsync(CancellationToken cancellation)
     {
         var enrolment = new Enrolment(settings, _options, network, _directory!, _log) { SpentId = SpentId };
         MemberOptions? start = null;
@@ -171,7 +177,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         try
         {
             await loop.RunAsync(async () =>
-                (start = await StepAsync(finder, transport, enrolment, cancellation).ConfigureAwait(false)) is not null,
+                (start = await StepAsync(enrolment, cancellation).ConfigureAwait(false)) is not null,
                 cancellation).ConfigureAwait(false);
             return start!;
         }
@@ -191,15 +197,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    private async Task<MemberOptions?> StepAsync(ClusterFinder finder, IPeerTransport transport, Enrolment enrolment,
-        CancellationToken cancellation)
+    private async Task<MemberOptions?> StepAsync(Enrolment enrolment, CancellationToken cancellation)
     {
         _directory!.Check();
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
-            await finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
+            await _finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
         if (answers.Count == 0)
         {
-            answers = await finder.AskLastListedAsync(settings.Urls, cancellation).ConfigureAwait(false);
+            answers = await _finder.AskLastListedAsync(settings.Urls, cancellation).ConfigureAwait(false);
         }
 
         bool hasCluster = answers.Count > 0 || failures.Exists(each => each.Error is JoinFlagException { NeedsLogin: true });
@@ -207,8 +212,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         if (answers.Count > 0)
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
-            await finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
-            return await enrolment.StepAsync(finder, answers, cancellation).ConfigureAwait(false);
+            await _finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
+            return await enrolment.StepAsync(_finder, answers, cancellation).ConfigureAwait(false);
         }
 
         if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
@@ -219,7 +224,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
 
         SetState(obstacle: null, takesRequests: true);
-        if (await TryFoundAsync(transport, cancellation).ConfigureAwait(false))
+        if (await TryFoundAsync(cancellation).ConfigureAwait(false))
         {
             // The ids of the member and the cluster follow from the token.
             string token = NewToken(_options.Random);
@@ -230,11 +235,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             ? "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, "
             : "members of a cluster call this one, so ";
         throw new WaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
-            FindOtherData() ?? $"{remedy}check --join, or {ClusterFinder.Recovery}");
+            FindOtherData() ?? $"{remedy}check --join", mayLackQuorum: FindOtherData() is null);
     }
 
     /// <summary>Decides on a request to found a cluster, if there is one.</summary>
-    private async Task<bool> TryFoundAsync(IPeerTransport transport, CancellationToken cancellation)
+    private async Task<bool> TryFoundAsync(CancellationToken cancellation)
     {
         (int Size, TaskCompletionSource<int> Voters) request;
         lock (_gate)
@@ -287,42 +292,42 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     }
 
     /// <summary>Runs when the data directory is open and no message has been sent. Returns the version to behave like.</summary>
-    private async Task<Version> PrepareRestartAsync(ClusterFinder finder, SplitCheck split, ulong id, ClusterView cluster,
-        Lineage? lineage, CancellationToken cancellation)
+    private async Task<Version> PrepareRestartAsync(ulong id, ClusterView cluster, HostState[] others,
+        CancellationToken cancellation)
     {
-        var file = new VersionFile(_options);
+        // Until the member has caught up, its database has no version, or an earlier one than it had joined with.
+        Version? joined = _options.Record.Joined.Read() is [string text, ..] ? EtcdVersion.ParseMinor(text) : null;
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
-        Sighting[] others = await split.CheckStartAsync(id, cluster, lineage, cancellation).ConfigureAwait(false);
 
         // The data directory may be lost while the log in --wal-dir is left.
-        if (cluster.Members.Count <= 1 && (stored ?? file.Read()) is null && others is [var other, ..]
-            && other.Cluster.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
-            && await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
+        if (cluster.Members.Count <= 1 && (stored ?? joined) is null && others is [var other, ..]
+            && other.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
+            && await _finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
         {
-            file.Write(told);
+            RecordVersion(joined = told);
         }
 
         ClusterMember? own = cluster.Members.GetValueOrDefault(id);
         if (own is not null && !own.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls))
         {
-            await CheckNoCloneAsync(finder, own, cluster.ClusterId, cancellation).ConfigureAwait(false);
+            await CheckNoCloneAsync(own, cluster.ClusterId, cancellation).ConfigureAwait(false);
         }
 
-        Version? learned = own is { HasPublished: true } ? stored ?? file.Read() : file.Read() ?? stored;
+        Version? learned = own is { HasPublished: true } ? stored ?? joined : joined ?? stored;
         return settings.FollowsClusterVersion && learned is not null && learned < _options.CompatVersion ? learned
             : _options.CompatVersion;
     }
 
     /// <summary>A directory at a new address may be a copy. Two processes with one id would vote twice.</summary>
-    private async Task CheckNoCloneAsync(ClusterFinder finder, ClusterMember own, ulong clusterId, CancellationToken cancellation)
+    private async Task CheckNoCloneAsync(ClusterMember own, ulong clusterId, CancellationToken cancellation)
     {
         // The original may have changed its client URLs since the copy was made.
         // A cloned host can have the same ones, so only an address that the directory does not know is surely this process.
-        (List<MemberListing> answers, _) = await finder
-            .AskAllAsync(settings.Urls, cancellation, [.. _options.ClientUrls.Except(own.ClientUrls)]).ConfigureAwait(false);
+        (List<MemberListing> answers, _) = await _finder.AskAllAsync(settings.Urls, cancellation,
+            endpoint => !endpoint.IsAmong(_options.ClientUrls.Except(own.ClientUrls))).ConfigureAwait(false);
         IEnumerable<string> urls = answers.SelectMany(answer => answer.Members).Where(member => member.Id == own.Id)
             .SelectMany(member => member.ClientUrls).Union(own.ClientUrls).Except(settings.Urls);
-        answers.AddRange((await finder.AskAllAsync(urls, cancellation).ConfigureAwait(false)).Answers);
+        answers.AddRange((await _finder.AskAllAsync(urls, cancellation).ConfigureAwait(false)).Answers);
         if (answers.Exists(answer => answer.ClusterId == clusterId && answer.MemberId == own.Id))
         {
             throw new BootstrapException($"{_options.DataDirectory} is a copy of the data of {own.Label}, which is running")

@@ -1,7 +1,6 @@
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Joining;
 
@@ -15,7 +14,7 @@ internal sealed class LearnerClaim(MemberOptions options)
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromMinutes(5);
 
-    private readonly string _path = $"{options.DataDirectory}/member/joining";
+    private readonly RecordFile _file = options.Record.Claim;
     private readonly TimeProvider _time = options.Time;
     private (ulong Id, long Since) _unreached;
     private (TimeSpan Length, long Since) _pause;
@@ -24,24 +23,17 @@ internal sealed class LearnerClaim(MemberOptions options)
     public bool IsPausing => _pause.Length > TimeSpan.Zero && _time.GetElapsedTime(_pause.Since) < _pause.Length;
 
     /// <summary>Must be called before the learner is added.</summary>
-    public void Record()
-    {
-        if (options.Files.ReadLines(_path).FirstOrDefault() != TextOf(options.PeerUrls))
-        {
-            options.Files.CreateDurableDirectory(DurableDirectories.ParentOf(_path));
-            options.Files.WriteLines(_path, TextOf(options.PeerUrls));
-        }
-    }
+    public void Record() => _file.Update([TextOf(options.PeerUrls), .. _file.Read().Skip(1)]);
 
     /// <summary>Returns the learner that this member has added and not started, also under its earlier peer URLs.</summary>
-    public ClusterMember? FindIn(MemberListing listing) => options.Files.ReadLines(_path) is [string urls, ..]
+    public ClusterMember? FindIn(MemberListing listing) => _file.Read() is [string urls, ..]
         ? listing.Members.FirstOrDefault(each => each is { IsLearner: true, IsStarted: false } && TextOf(each.PeerUrls) == urls)
         : null;
 
     /// <summary>Returns whether the learner is to be removed. Once true, it stays true.</summary>
     public bool GivesUp(ClusterMember learner, bool isReached)
     {
-        if (options.Files.ReadLines(_path) is [_, string id, ..] && id == learner.HexId)
+        if (_file.Read() is [_, string id, ..] && id == learner.HexId)
         {
             return true;
         }
@@ -56,7 +48,7 @@ internal sealed class LearnerClaim(MemberOptions options)
             return false;
         }
 
-        options.Files.WriteLines(_path, TextOf(learner.PeerUrls), learner.HexId);
+        _file.Write(TextOf(learner.PeerUrls), learner.HexId);
         if (TextOf(learner.PeerUrls) == TextOf(options.PeerUrls))
         {
             _pause = (new(Math.Clamp(2 * _pause.Length.Ticks, s_patience.Ticks, s_longestPause.Ticks)), _time.GetTimestamp());

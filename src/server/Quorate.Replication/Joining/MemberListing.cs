@@ -1,4 +1,6 @@
+using Quorate.Replication.Lifecycle;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
 
@@ -8,4 +10,12 @@ internal sealed record MemberListing(JoinEndpoint Endpoint, ulong ClusterId, ulo
     IReadOnlyList<ClusterMember> Members)
 {
     public ClusterMember? Sender => Members.FirstOrDefault(member => member.Id == MemberId);
+
+    /// <summary>Adds what the sender says at its peer port, if that responds.</summary>
+    public async Task<HostState> AskSenderAsync(IPeerTransport transport, CancellationToken cancellation)
+    {
+        IReadOnlyList<string> urls = Sender?.PeerUrls ?? [];
+        RemoteCluster? told = await transport.AskAsync(urls, cancellation).ConfigureAwait(false);
+        return HostState.Of(told?.ClusterId == ClusterId ? told with { Members = Members } : new(ClusterId, Members), urls);
+    }
 }

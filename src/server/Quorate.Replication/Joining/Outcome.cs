@@ -10,17 +10,17 @@ internal sealed record Outcome<T>(JoinEndpoint Endpoint, T? Answer, EtcdExceptio
 
     /// <summary>Asks at all addresses of all URLs at once. A URL without an address has one failed outcome.</summary>
     public static async Task<Outcome<T>[]> OfAllAsync(IJoinNetwork network, IEnumerable<string> urls,
-        Func<JoinEndpoint, Task<T>> ask, CancellationToken cancellation) =>
-        [.. (await Task.WhenAll(urls.Select(url => OfUrlAsync(network, url, ask, cancellation))).ConfigureAwait(false))
-            .SelectMany(outcomes => outcomes)];
+        Func<JoinEndpoint, Task<T>> ask, CancellationToken cancellation, Func<JoinEndpoint, bool>? selects = null) =>
+        [.. (await Task.WhenAll(urls.Select(url => OfUrlAsync(network, url, ask, selects ?? (_ => true), cancellation)))
+            .ConfigureAwait(false)).SelectMany(outcomes => outcomes)];
 
     private static async Task<Outcome<T>[]> OfUrlAsync(IJoinNetwork network, string url, Func<JoinEndpoint, Task<T>> ask,
-        CancellationToken cancellation)
+        Func<JoinEndpoint, bool> selects, CancellationToken cancellation)
     {
         try
         {
             IReadOnlyList<JoinEndpoint> endpoints = await network.ResolveAsync(url, cancellation).ConfigureAwait(false);
-            return await Task.WhenAll(endpoints.Select(endpoint => OfAsync(endpoint, ask))).ConfigureAwait(false);
+            return await Task.WhenAll(endpoints.Where(selects).Select(endpoint => OfAsync(endpoint, ask))).ConfigureAwait(false);
         }
         catch (EtcdException error)
         {

@@ -11,6 +11,7 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class SiblingDirectories(MemberOptions options)
 {
+    private const string NotFenced = "failed to fence superseded data directories; the next start tries again";
     private const string Advice = "start it with the directory that was last used or restored (dataFolder in the Helm chart). "
         + "If that data is damaged or obsolete, or the member was removed, move it into a subfolder";
 
@@ -22,15 +23,15 @@ internal sealed class SiblingDirectories(MemberOptions options)
     /// Gives one of the <see cref="Fences"/> to each sibling in which a member has run. Call it only once the member belongs to a
     /// cluster, so that a mistyped directory fences nothing. Failures are logged, since a member must start on a full disk.
     /// </summary>
-    public void Fence() => Attempt(_own, () =>
+    public void Fence() => _log.TryStore(NotFenced, () =>
     {
         // A new mark at each start tells this directory from its copies, and recognizes it behind a link or a second mount.
         string mark = $"{options.Random.NextInt64():x16}";
-        bool isFirstStart = !_files.FileExists(MarkPath(_own));
-        _files.WriteLines(MarkPath(_own), mark);
+        bool isFirstStart = !options.Record.LastStart.Exists;
+        options.Record.LastStart.Write(mark);
         foreach (string sibling in List())
         {
-            Attempt(sibling, () => Fence(sibling, mark, isFirstStart));
+            _log.TryStore(NotFenced, () => Fence(sibling, mark, isFirstStart));
         }
     });
 
@@ -64,45 +65,30 @@ internal sealed class SiblingDirectories(MemberOptions options)
     }
 
     private string ListUnfenced(Predicate<Lineage> matches) => string.Join(" and ", List().Where(sibling =>
-        sibling != _own && new LineageFile(_files, $"{sibling}/member") is var file
+        sibling != _own && new MemberRecord(_files, sibling).Lineage is var file
         && file.Read() is { } lineage && matches(lineage) && file.ReadFence() is null));
-
-    private static string MarkPath(string directory) => $"{directory}/member/last-start";
 
     private IEnumerable<string> List() => Path.GetDirectoryName(_own) is { } parent && _files.DirectoryExists(parent)
         ? _files.List(parent).Select(name => Path.Combine(parent, name)) : [];
 
     private void Fence(string sibling, string ownMark, bool isFirstStart)
     {
-        string? mark = _files.ReadLines(MarkPath(sibling)).FirstOrDefault();
-        var lineage = new LineageFile(_files, $"{sibling}/member");
+        var record = new MemberRecord(_files, sibling);
+        (string? mark, LineageFile lineage) = (record.LastStart.Read().FirstOrDefault(), record.Lineage);
 
         // A directory that awaits its first start must stay usable, and one that ran without the flag has no mark. A lineage is
         // completed by running, except that of a recovery, which is spared if it appeared after this directory's first start.
-        bool hasRun = mark is not null || new VersionFile(options with { DataDirectory = sibling }).Read() is not null
+        bool hasRun = mark is not null || record.Joined.Exists
             || (lineage.Read() is { IsComplete: true } known && (isFirstStart || known.Origin != LineageOrigin.Recovered));
         if (!hasRun || mark == ownMark || lineage.ReadFence() is not null)
         {
             return;
         }
 
-        _files.WriteLines(lineage.Path, $"{lineage.Read()}",
+        lineage.Write(lineage.Read(),
             $"start this member with {_own} (dataFolder in the Helm chart). To return to the old data on purpose, stop all "
             + $"members, and copy it into a new directory with `etcdutl recover {sibling}`",
             $"the data directory {sibling} was superseded by {_own}");
         _log.Info("fenced a superseded data directory", ("path", sibling));
-    }
-
-    private void Attempt(string path, Action action)
-    {
-        try
-        {
-            action();
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            _log.Error("failed to fence superseded data directories; the next start tries again", ("path", path),
-                ("error", error.Message));
-        }
     }
 }

@@ -1,4 +1,5 @@
 using Quorate.Replication.Membership;
+using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Joining;
@@ -11,59 +12,48 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
 {
     private const string Discarded = "discarded";
 
-    private readonly string _directory = $"{dataDirectory}/member";
+    private readonly MemberRecord _record = new(files, dataDirectory);
 
     /// <summary>The size of the cluster before this member gave up the id of its lost disk; 0 if it has not.</summary>
     public int FormerVoters
     {
-        get => int.TryParse(files.ReadLines(VotersPath).FirstOrDefault(), out int voters) ? voters : 0;
-        set
-        {
-            files.CreateDurableDirectory(_directory);
-            files.WriteLines(VotersPath, $"{value}");
-        }
+        get => int.TryParse(_record.FormerVoters.Read().FirstOrDefault(), out int voters) ? voters : 0;
+        set => _record.FormerVoters.Write($"{value}");
     }
 
-    private string Path => $"{_directory}/spare";
+    public static SpareCopy In(MemberOptions options) => new(options.Files, options.DataDirectory, options.LogDirectory);
 
-    private string VotersPath => $"{_directory}/former-voters";
+    public void Begin(ulong learner) => _record.Spare.Write($"{learner:x}");
 
-    public void Begin(ulong learner)
-    {
-        files.CreateDurableDirectory(_directory);
-        files.WriteLines(Path, $"{learner:x}");
-    }
-
-    public bool IsOf(ulong member) => files.ReadLines(Path).FirstOrDefault() == $"{member:x}";
+    public bool IsOf(ulong member) => _record.Spare.Read().FirstOrDefault() == $"{member:x}";
 
     /// <summary>From now on, the data is that of an ordinary member.</summary>
     public void Keep()
     {
-        foreach (string path in new[] { VotersPath, Path }.Where(files.FileExists))
-        {
-            files.Delete(path);
-            files.SyncDirectory(_directory);
-        }
+        _record.FormerVoters.Delete();
+        _record.Spare.Delete();
     }
 
     public void Discard()
     {
-        files.WriteLines(Path, Discarded);
+        _record.Spare.Write(Discarded);
         FinishDiscarding();
     }
 
     /// <summary>Must be called before anything else looks at the directory.</summary>
     public void FinishDiscarding()
     {
-        if (files.ReadLines(Path) is [Discarded, ..])
+        if (_record.Spare.Read() is [Discarded, ..])
         {
-            // --wal-dir may have other files too.
-            DeleteFiles(logDirectory, path => path.EndsWith(".wal", StringComparison.Ordinal));
-            DeleteFiles($"{_directory}/snap", _ => true);
-            DeleteFiles(_directory, path => path != Path);
+            DeleteLog();
+            DeleteFiles($"{_record.Directory}/snap", _ => true);
+            DeleteFiles(_record.Directory, path => path != _record.Spare.Path);
             Keep();
         }
     }
+
+    /// <summary>Leaves the other files that --wal-dir may have.</summary>
+    public void DeleteLog() => DeleteFiles(logDirectory, path => path.EndsWith(".wal", StringComparison.Ordinal));
 
     private void DeleteFiles(string directory, Func<string, bool> selects)
     {

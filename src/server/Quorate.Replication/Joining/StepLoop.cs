@@ -19,9 +19,10 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
 
     /// <summary>For each reason since the last step that was taken, how long the member had waited at its next line.</summary>
     private readonly Dictionary<string, TimeSpan> _nextLines = [];
+    private (string? Remedy, long Since) _reason;
     private string? _spareCause;
 
-    /// <summary>Gets the reason after each attempt if the member has been stuck for some seconds, and otherwise null.</summary>
+    /// <summary>Gets the reason after each attempt if its remedy has applied for some seconds, and otherwise null.</summary>
     public required Action<WaitException?> Stuck { get; init; }
 
     /// <param name="step">Returns true if the work is done, and false if it has taken a step.</param>
@@ -40,15 +41,16 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
                     return;
                 }
 
-                since = _time.GetTimestamp();
+                (since, _reason) = (_time.GetTimestamp(), default);
                 _nextLines.Clear();
             }
             catch (WaitException wait)
             {
                 cancellation.ThrowIfCancellationRequested();
+                _reason = _reason.Remedy == wait.Remedy ? _reason : (wait.Remedy, _time.GetTimestamp());
                 longest = wait.IsSpare ? s_sparePause : longest;
                 Log(wait, _time.GetElapsedTime(since));
-                Stuck(wait.Remedy is not null && _time.GetElapsedTime(since) >= s_lastingTime ? wait : null);
+                Stuck(wait.Remedy is not null && _time.GetElapsedTime(_reason.Since) >= s_lastingTime ? wait : null);
             }
 
             // The pauses differ, so that members that were started together do not keep colliding.

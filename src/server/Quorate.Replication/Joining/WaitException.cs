@@ -4,7 +4,9 @@ namespace Quorate.Replication.Joining;
 /// <param name="message">What the member waits for, as a constant line of the log.</param>
 /// <param name="cause">The facts.</param>
 /// <param name="remedy">What an operator can do if it lasts.</param>
-internal sealed class WaitException(string message, string cause, string? remedy = null) : Exception(message)
+/// <param name="mayLackQuorum">Adds advice on a lost quorum to the log. Status omits it, because it knows better.</param>
+internal sealed class WaitException(string message, string cause, string? remedy = null, bool mayLackQuorum = false)
+    : Exception(message)
 {
     /// <summary>Whether waiting alone cannot help.</summary>
     public bool NeedsOperator { get; private init; }
@@ -14,7 +16,8 @@ internal sealed class WaitException(string message, string cause, string? remedy
 
     public string Cause => cause;
 
-    public string? Remedy => remedy;
+    public string? Remedy => !mayLackQuorum ? remedy : $"{remedy}, or start the missing members. If most members are gone for "
+        + "good, stop the others, and run `etcdutl recover DATA_DIR...` with their data directories";
 
     /// <summary>The cause and the remedy, for a finding.</summary>
     public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";

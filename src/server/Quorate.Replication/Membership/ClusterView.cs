@@ -27,6 +27,9 @@ public sealed record ClusterView(
 
     internal ClusterMember[] Voters => [.. Sorted.Where(member => !member.IsLearner)];
 
+    /// <summary>A sample that fits into a report. Ids are hashes, so the lowest ones stay in it through many removals.</summary>
+    internal IEnumerable<ulong> LowestRemoved => Removed.Order().Take(16);
+
     public ConfState ToConfState() => new()
     {
         Voters = [.. Sorted.Where(member => !member.IsLearner).Select(member => member.Id)],

@@ -29,6 +29,14 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     /// <summary>The lineage of a directory that a tool without lineages has restored.</summary>
     public static Lineage RestoredElsewhere { get; } = new(LineageOrigin.Restored, 0, 0);
 
+    /// <summary>
+    /// The lowest member ids in the snapshot that was last restored. A snapshot does not name its cluster, but that cluster
+    /// remembers these ids for ever. Empty if there was no restore, or if its tool did not record them.
+    /// </summary>
+    public IReadOnlyList<ulong> Ancestors { get; init; } = [];
+
+    public string AncestorsText => string.Join(' ', Ancestors.Select(id => $"{id:x}"));
+
     public bool IsComplete => Run != 0;
 
     /// <summary>Whether the cluster was made from the data of another one.</summary>
@@ -45,18 +53,21 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
 
     /// <param name="former">The lineage of the recovered data directory; null if it has none.</param>
     public static Lineage Recovered(Lineage? former, Random random) =>
-        new(LineageOrigin.Recovered, former?.Root ?? 0, (ulong)random.NextInt64(1, long.MaxValue));
+        new(LineageOrigin.Recovered, former?.Root ?? 0, (ulong)random.NextInt64(1, long.MaxValue))
+        {
+            Ancestors = former?.Ancestors ?? [],
+        };
 
     /// <summary>Whether two members are known to have different lineages. Null stands for a member without one.</summary>
     public static bool Differ(Lineage? one, Lineage? other) => one is not null && other is not null
         && (one.Origin != other.Origin || Conflict(one.Source, other.Source) || Conflict(one.Run, other.Run));
 
     /// <summary>Parses the result of <see cref="ToString"/>; returns null for any other text.</summary>
-    public static Lineage? Parse(string? text) =>
+    public static Lineage? Parse(string? text, string? ancestors = null) =>
         text?.Split('-') is [string name, string source, string run]
         && Enum.GetValues<LineageOrigin>().Where(origin => NameOf(origin) == name).ToArray() is [LineageOrigin known]
         && TryParseHex(source, out ulong first) && TryParseHex(run, out ulong second)
-            ? new Lineage(known, first, second)
+            ? new Lineage(known, first, second) { Ancestors = ParseIds(ancestors ?? "") }
             : null;
 
     /// <param name="entry">
@@ -73,6 +84,14 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
         && (Source == 0 || Source == former.Root);
 
     public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
+
+    /// <summary>Ignores the ancestors, which some members of a lineage may not know.</summary>
+    public bool Equals(Lineage? other) => (Origin, Source, Run) == (other?.Origin, other?.Source, other?.Run);
+
+    public override int GetHashCode() => HashCode.Combine(Origin, Source, Run);
+
+    public static ulong[] ParseIds(string text) =>
+        text.Length == 0 ? [] : [.. text.Split(' ').Select(word => TryParseHex(word, out ulong id) ? id : 0).Except([0UL])];
 
     private static bool Conflict(ulong one, ulong other) => one != other && one != 0 && other != 0;
 

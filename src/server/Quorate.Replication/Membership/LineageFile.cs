@@ -1,23 +1,64 @@
+using System.Text;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Membership;
 
 /// <summary>
-/// The file <c>member/history</c>. Its first line is the member's <see cref="Lineage"/>. Further lines are a fence, which
-/// a new lineage lifts.
+/// The file <c>member/history</c>. Its five lines are the lineage, the remedy and the error of a fence, the ancestors, and a
+/// checksum. Releases before 0.6.0 read the first three, and write one, two or three.
 /// </summary>
 /// <param name="memberDirectory">The directory <c>member</c> in the data directory.</param>
 internal sealed class LineageFile(IFileSystem files, string memberDirectory)
 {
-    public string Path { get; } = $"{memberDirectory}/history";
+    private const string ChecksumLabel = "crc32c ";
 
-    /// <summary>Returns null if the file is missing or does not contain a lineage.</summary>
-    public Lineage? Read() => Lineage.Parse(files.ReadLines(Path).FirstOrDefault());
+    /// <summary>Every fence has two of these, so that a damaged one is still recognized, and other text is no fence.</summary>
+    private static readonly string[] s_wordsOfFences =
+        ["--force-new-cluster", "`etcdutl recover", "`etcdctl member", "second cluster", "lineage mismatch", "superseded by"];
+
+    private readonly RecordFile _file = new(files, memberDirectory, "history");
+
+    public bool IsDamaged => !IsIntact(_file.Read());
+
+    /// <summary>Returns null if the file is missing, does not begin with a lineage, or contradicts its checksum.</summary>
+    public Lineage? Read()
+    {
+        string[] lines = _file.Read();
+        if (lines is [var lineage, _, _, var ancestors, var last, ..] && last.StartsWith(ChecksumLabel, StringComparison.Ordinal))
+        {
+            return IsIntact(lines) ? Lineage.Parse(lineage, ancestors) : null;
+        }
+
+        return Lineage.Parse(lines.FirstOrDefault());
+    }
 
     /// <summary>Returns why the member must not start, and what lifts that; null if it may. 0.3.0 stored no error.</summary>
-    public (string Advice, string? Error)? ReadFence() =>
-        files.ReadLines(Path) is [_, { Length: > 0 } advice, .. var rest] ? (advice, rest.FirstOrDefault()) : null;
+    public (string Advice, string? Error)? ReadFence() => _file.Read() switch
+    {
+        [_, { Length: > 0 } advice, .. var rest] lines when IsIntact(lines) => (advice, rest.FirstOrDefault()),
+        var lines when lines.Any(IsOfFence) => ("replace this member. If it has the only copy of the data, see "
+            + "`etcdutl recover --help`", $"{_file.Path} is damaged, and has a part of a reason why this member must not run"),
+        _ => null,
+    };
 
+    /// <summary>Without a remedy and an error, this lifts any fence.</summary>
     /// <param name="lineage">Null for a member without a lineage.</param>
-    public void Write(Lineage? lineage) => files.WriteLines(Path, $"{lineage}");
+    public void Write(Lineage? lineage, string advice = "", string error = "")
+    {
+        string[] lines = [$"{lineage}", advice, error, $"{lineage?.AncestorsText}"];
+        lines = Array.ConvertAll(lines, line => line.ReplaceLineEndings(" ").Trim());
+        _file.Write([.. lines, ChecksumOf(lines)]);
+    }
+
+    private static bool IsOfFence(string line) => s_wordsOfFences.Any(words => line.Contains(words, StringComparison.Ordinal));
+
+    private static bool IsIntact(string[] lines) => lines switch
+    {
+        [_, _, _, _, var checksum, ..] => checksum == ChecksumOf(lines[..4]),
+        [{ Length: > 0 } first, ..] when Lineage.Parse(first) is null => false,
+        _ => lines.Length < 2 || IsOfFence(lines[1]),
+    };
+
+    private static string ChecksumOf(string[] lines) =>
+        $"{ChecksumLabel}{Crc32C.Update(0, Encoding.UTF8.GetBytes(string.Join('\n', lines))):x8}";
 }

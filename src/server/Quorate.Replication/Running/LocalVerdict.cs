@@ -44,6 +44,8 @@ internal static class LocalVerdict
         NeedsCompaction = NeedsCompaction(local, stores),
         SchedulingDelayMs = local.State.SchedulingDelayMs,
         Secret = local.Findings.Secret,
+        Join = string.Join(',', local.Options.JoinUrls),
+        Removed = { local.Cluster.LowestRemoved },
         Zone = local.Options.Zone,
         LeaderPriority = local.Options.LeaderPriority,
         ElectionTimeoutMs = (long)local.Options.ElectionTimeout.TotalMilliseconds,

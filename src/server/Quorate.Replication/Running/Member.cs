@@ -24,7 +24,7 @@ namespace Quorate.Server.Replication;
 
 /// <summary>
 /// One member of a cluster: the loops that replicate, write, apply and commit entries, and the resulting state. This class only
-/// passes each call to the part that handles it. <see cref="StartAsync"/> starts it. It ends after <see cref="StopAsync"/>, or by
+/// passes each call to the part that handles it. <c>StartAsync</c> starts it. It ends after <see cref="StopAsync"/>, or by
 /// itself (<see cref="Stopped"/>).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -115,7 +115,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public IReadOnlyList<AlarmMember> Alarms => _parts.ReplicatedState.Alarms.All;
 
     public IReadOnlyList<string> Warnings =>
-        [.. Divergence.Warnings, .. _parts.TickTasks.Warnings, .. _local.Transport.Transfers];
+        [.. Divergence.Warnings, .. _parts.PeerChecks.Patches.Warnings, .. _local.Transport.Transfers];
 
     public long Quota => _local.QuotaBytes;
 
@@ -164,6 +164,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal Lineage? Lineage => _local.Lineage;
 
+    internal Task Published => _local.Published.Task;
+
+    internal PeerReports PeerReports => _local.PeerReports;
+
     internal MemberLoop Loop => _parts.Workers.Loop;
 
     internal Applier Applier => _parts.Workers.Applier;
@@ -178,8 +182,14 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public static async Task<Member> StartAsync(MemberOptions options, IPeerTransport transport, CancellationToken cancellation,
         Action<Member>? identified = null)
     {
-        (MemberParts parts, Bootstrapped start) =
-            await MemberFactory.CreateAsync(options, transport, cancellation).ConfigureAwait(false);
+        using var factory = new MemberFactory(options, transport);
+        return await StartAsync(factory, identified, cancellation).ConfigureAwait(false);
+    }
+
+    internal static async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified,
+        CancellationToken cancellation)
+    {
+        (MemberParts parts, Bootstrapped start) = await factory.CreateAsync(cancellation).ConfigureAwait(false);
         var member = new Member(parts);
         identified?.Invoke(member);
         parts.Start(member, start.Remotes);
@@ -316,7 +326,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     internal ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         _proposer.ProposeRaw(id, data, cancellation);
 
-    internal Task EndAsRemovedAsync() => _parts.Removal.EndAsync(TimeSpan.Zero);
+    internal void BeginServing() => _local.SetReady();
+
+    internal void Retire(IReadOnlyList<ClusterMember> remaining) => _parts.Removal.BeginEnd(TimeSpan.Zero, remaining);
 
     internal Task EndAsync(string reason) => _local.Lifetime.EndAsync(reason);
 

@@ -18,72 +18,71 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Running;
 
-/// <summary>Opens a member's data directory, and creates its parts, each after those that it uses.</summary>
-internal static class MemberFactory
+/// <summary>
+/// Opens a member's data directory, and creates its parts, each after those that it uses. Between these two steps, the caller can
+/// inspect the data, and refuse the start before anything is sent.
+/// </summary>
+internal sealed class MemberFactory(MemberOptions given, IPeerTransport transport) : IDisposable
 {
-    public static async Task<(MemberParts Parts, Bootstrapped Start)> CreateAsync(MemberOptions options, IPeerTransport transport,
-        CancellationToken cancellation)
+    private readonly MemberLog _log = new(given.Log);
+    private Bootstrapped? _opened;
+
+    /// <summary>Settings that depend on the data may be changed between the two steps.</summary>
+    public MemberOptions Options { get; set; } = given with
     {
-        var log = new MemberLog(options.Log);
-        var disk = new DiskSpace(options.Files, options.SnapshotDirectory, options.LogDirectory)
+        Files = new ReservingFileSystem(given.Files,
+            new DiskSpace(given.Files, given.SnapshotDirectory, given.LogDirectory) { KeepsOldLog = given.MaxWals == 0 }),
+        Heap = new HeapPlan(given.HeapLimit, given.MemoryBytes),
+        Supervisor = given.Supervisor == Supervisor.Default ? new(given.Log, given.Time) : given.Supervisor,
+    };
+
+    public Task<Bootstrapped> OpenAsync(CancellationToken cancellation) => UseAsync(opened => opened, cancellation);
+
+    public Task<(MemberParts Parts, Bootstrapped Start)> CreateAsync(CancellationToken cancellation) => UseAsync(start =>
+    {
+        var local = new MemberContext(start.Id, Options, start.Cluster, start.Lineage, _log)
         {
-            KeepsOldLog = options.MaxWals == 0,
+            Transport = transport,
+            IsRestart = start.IsRestart,
         };
-        options = options with
-        {
-            Files = new ReservingFileSystem(options.Files, disk),
-            Heap = new HeapPlan(options.HeapLimit, options.MemoryBytes),
-            Supervisor = options.Supervisor == Supervisor.Default ? new(options.Log, options.Time) : options.Supervisor,
-        };
+        MemberParts parts = CreateParts(local, start);
+        parts.DivergenceCheck.Recall();
+        Subscribe(parts);
+        WalSpace.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
+            () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
+        _opened = null;
+        return (parts, start);
+    }, cancellation);
+
+    /// <summary>Closes the files, unless a member has taken them over.</summary>
+    public void Dispose()
+    {
+        _opened?.Wal.Dispose();
+        _opened?.Backend.Dispose();
+        _opened = null;
+    }
+
+    private async Task<T> UseAsync<T>(Func<Bootstrapped, T> step, CancellationToken cancellation)
+    {
         try
         {
-            return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);
+            return step(_opened ??= await new Bootstrap(Options, transport, _log).RunAsync(cancellation).ConfigureAwait(false));
+        }
+        catch (Exception error) when (_opened is not null && error is AuthException or RaftFatalException or FormatException)
+        {
+            throw new BootstrapException(error.Message, error);
         }
         catch (StorageException error)
         {
             // The start did not check all pages first. Without the stored index it does, and replaces a damaged database.
-            if (!Backend.DeleteStoredIndex(options.Files, options.StoredIndexPath))
+            Dispose();
+            if (!Backend.DeleteStoredIndex(Options.Files, Options.StoredIndexPath))
             {
                 throw;
             }
 
-            log.Warn("the database is damaged; starting again with a check of all of it", ("error", error.Message));
-            return await OpenAsync(options, transport, log, cancellation).ConfigureAwait(false);
-        }
-    }
-
-    private static async Task<(MemberParts Parts, Bootstrapped Start)> OpenAsync(MemberOptions options, IPeerTransport transport,
-        MemberLog log, CancellationToken cancellation)
-    {
-        Bootstrapped start = await new Bootstrap(options, transport, log).RunAsync(cancellation).ConfigureAwait(false);
-        try
-        {
-            options.CheckStoredPeerUrls?.Invoke(start.Cluster.View.Members.GetValueOrDefault(start.Id)?.PeerUrls ?? []);
-            if (options.Opened is { } opened)
-            {
-                Version version = await opened(start.Id, start.Cluster.View, start.Lineage.Current).ConfigureAwait(false);
-                options = options with { CompatVersion = version };
-            }
-
-            var local = new MemberContext(start.Id, options, start.Cluster, start.Lineage, log)
-            {
-                Transport = transport,
-                IsRestart = start.IsRestart,
-            };
-            MemberParts parts = CreateParts(local, start);
-            parts.DivergenceCheck.Recall();
-            Subscribe(parts);
-            WalSpace.Shorten(options.Files, options.LogDirectory, start.Wal, start.Snapshots,
-                () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
-            return (parts, start);
-        }
-        catch (Exception error)
-        {
-            start.Wal.Dispose();
-            start.Backend.Dispose();
-            throw error is AuthException or RaftFatalException or FormatException
-                ? new BootstrapException(error.Message, error)
-                : error;
+            _log.Warn("the database is damaged; starting again with a check of all of it", ("error", error.Message));
+            return await UseAsync(step, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -135,7 +134,7 @@ internal static class MemberFactory
             Admission = admission,
             Removal = removal,
             NoSpaceAlarm = alarm,
-            Survey = new ClusterSurvey(local, start.Lineage, applier),
+            PeerChecks = new PeerChecks(local, admission, lineage => applier.Call(() => start.Lineage.Learn(lineage))),
             DivergenceCheck = new DivergenceCheck(local, stores, reads),
         };
     }

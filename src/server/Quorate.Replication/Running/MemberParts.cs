@@ -49,7 +49,7 @@ internal sealed class MemberParts
 
     public required NoSpaceAlarm NoSpaceAlarm { get; init; }
 
-    public required ClusterSurvey Survey { get; init; }
+    public required PeerChecks PeerChecks { get; init; }
 
     public required DivergenceCheck DivergenceCheck { get; init; }
 
@@ -68,8 +68,7 @@ internal sealed class MemberParts
             Removal.BeginEnd(TimeSpan.Zero);
         }
 
-        Local.Supervisor.Run("cluster-survey", Survey.RunAsync, Local.Ending);
-        Local.Supervisor.Run("peer-checks", new PeerChecks(Local).RunAsync, Local.Ending);
+        Local.Supervisor.Run("peer-checks", PeerChecks.RunAsync, Local.Ending);
         DivergenceCheck.Start();
         Local.Lifetime.SetRunning();
     }

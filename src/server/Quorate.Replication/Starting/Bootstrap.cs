@@ -18,7 +18,7 @@ namespace Quorate.Replication.Starting;
 internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
     private readonly IFileSystem _files = options.Files;
-    private readonly LineageFile _lineage = new(options.Files, $"{options.DataDirectory}/member");
+    private readonly LineageFile _lineage = options.Record.Lineage;
     private readonly DatabaseOpener _database = new(options, log);
     private readonly FirstStartChecks _checks = new(options, transport, log);
 
@@ -284,7 +284,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
 
     private void CheckV2Keys(Snapshot? snapshot, List<Entry> entries)
     {
-        if (!options.DropsV2Keys && !new V2LossFile(_files, options.DataDirectory).Exists && V2Keys.AreIn(snapshot, entries))
+        if (!options.DropsV2Keys && !options.Record.V2Loss.Exists && V2Keys.AreIn(snapshot, entries))
         {
             throw new BootstrapException(V2Keys.Refusal($"the data directory {options.DataDirectory}"));
         }

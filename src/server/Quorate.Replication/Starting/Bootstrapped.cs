@@ -45,6 +45,8 @@ internal sealed record Bootstrapped
     /// <summary>Whether a log existed before this start.</summary>
     public bool IsRestart { get; init; }
 
+    public IReadOnlyList<string> StoredPeerUrls => Cluster.View.Members.GetValueOrDefault(Id)?.PeerUrls ?? [];
+
     /// <summary>Writes those first entries of a new cluster that the log lacks.</summary>
     public Bootstrapped Forming(IReadOnlyList<ClusterMember> members)
     {

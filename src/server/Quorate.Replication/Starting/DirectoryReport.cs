@@ -203,7 +203,7 @@ public sealed record DirectoryReport
         ClusterView applied = cluster.View;
         ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
         var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
-        var lineage = new LineageFile(LocalFileSystem.Instance, $"{path}/member");
+        var record = new MemberRecord(LocalFileSystem.Instance, path);
         return new DirectoryReport
         {
             Path = path,
@@ -221,9 +221,9 @@ public sealed record DirectoryReport
             OldEntries = contents.Entries.Count(entry => entry.Type == EntryType.Normal
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
             HasOldKeys = V2Keys.AreIn(before.Snapshot, contents.Entries),
-            HasIgnoredOldKeys = new V2LossFile(LocalFileSystem.Instance, path).Exists,
-            Lineage = lineage.Read(),
-            IsFenced = lineage.ReadFence() is not null,
+            HasIgnoredOldKeys = record.V2Loss.Exists,
+            Lineage = record.Lineage.Read(),
+            IsFenced = record.Lineage.ReadFence() is not null,
             Memberships = memberships,
             Entries = contents.Entries,
             Applied = applied,

@@ -1,7 +1,6 @@
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
-using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Starting;
 
@@ -12,9 +11,10 @@ namespace Quorate.Replication.Starting;
 /// </summary>
 internal sealed class Fences(MemberOptions options, MemberLog log)
 {
-    private readonly IFileSystem _files = options.Files;
-    private readonly LineageFile _lineage = new(options.Files, $"{options.DataDirectory}/member");
-    private readonly string _diverged = $"{options.DataDirectory}/member/diverged";
+    public const string NotStored = "failed to record that this member must not serve; do not restart it";
+
+    private readonly LineageFile _lineage = options.Record.Lineage;
+    private readonly RecordFile _diverged = options.Record.Divergence;
 
     /// <summary>Throws if the member must not run with its log.</summary>
     public void CheckRestart()
@@ -23,12 +23,18 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         {
             throw new BootstrapException(error is { Length: > 0 } ? error : Refusals.SecondCluster) { Advice = advice };
         }
+
+        if (!options.ForceNewCluster && _lineage.IsDamaged)
+        {
+            log.Warn("member/history is damaged; this member learns what is lost from its peers", ("kept", $"{_lineage.Read()}"));
+            log.TryStore("failed to repair member/history", () => _lineage.Write(_lineage.Read()));
+        }
     }
 
     /// <summary>Returns why the member must not serve clients; null if it may, or if its flags lift the fence.</summary>
     public string? RecallDivergence(bool isRestart)
     {
-        if (_files.ReadLines(_diverged) is not [string reason, ..])
+        if (_diverged.Read() is not [string reason, ..])
         {
             return null;
         }
@@ -39,15 +45,14 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
                 : $"the keys of this member differ from those of a majority. {Refusals.ReplaceDiverged(options.Name)}";
         }
 
-        _files.Delete(_diverged);
-        _files.SyncDirectory(DurableDirectories.ParentOf(_diverged));
+        _diverged.Delete();
         log.Warn("this member serves clients again, although it had diverged", log.Local, ("earlier-error", reason));
         return null;
     }
 
     /// <summary>On a full disk, an empty file may still fit, and it is a fence too.</summary>
-    public bool TryStoreDivergence(string reason) =>
-        (_files.FileExists(_diverged) || TryStore(_diverged)) && TryStore(_diverged, reason);
+    public bool TryStoreDivergence(string reason) => (_diverged.Exists || log.TryStore(NotStored, () => _diverged.Write()))
+        && log.TryStore(NotStored, () => _diverged.Write(reason));
 
     /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
     public void StoreFailure(MemberContext local, ulong leader)
@@ -65,21 +70,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         };
         if (advice is not null)
         {
-            TryStore(_lineage.Path, $"{local.Lineage}", advice, failure!.Message);
-        }
-    }
-
-    private bool TryStore(string path, params string[] lines)
-    {
-        try
-        {
-            _files.WriteLines(path, lines);
-            return true;
-        }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
-        {
-            log.Error("failed to record that this member must not serve; do not restart it", log.Local, ("error", error.Message));
-            return false;
+            log.TryStore(NotStored, () => _lineage.Write(local.Lineage, advice, failure!.Message));
         }
     }
 }

@@ -54,6 +54,15 @@ internal static class Refusals
         + $"newest directory back, or {Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`. "
         + "If this is the only copy left, start it once with --force-new-cluster";
 
+    public static BootstrapException TwoClusters(MemberOptions options, string own, string endpoint, string other) =>
+        new($"there are two clusters: {options.DataDirectory} belongs to {own}, and {endpoint} of --join to {other}")
+        {
+            Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
+                + "cluster, move their data directories away, and start all members again. To keep the other cluster's data, "
+                + $"{Rejoin(options)}. Delete no directory until you have checked your keys. Only if the clusters are "
+                + "meant to be separate, and share no clients, correct --join",
+        };
+
     public static string ReplaceDiverged(string name) =>
         $"Stop it, keep a copy of its data directory, and replace it with `etcdctl member replace {name}`";
 

@@ -21,6 +21,9 @@ public static class RestoredMember
     /// <summary>The directory beside "member" in which "etcdutl snapshot restore" works until all files are complete.</summary>
     public const string UnfinishedDirectory = "member.restoring";
 
+    /// <summary>They have to fit into an HTTP header.</summary>
+    private const int MaxAncestors = 9;
+
     /// <summary>
     /// Turns the database in a snapshot directory into that of a member of a new cluster: replaces the old members, and creates a
     /// log that begins with the new ones. It stores the new lineage beside the snapshot directory; members that are restored from
@@ -43,6 +46,11 @@ public static class RestoredMember
             new HashSet<ulong>(), null, null);
         using (Backend backend = Backend.Open(files, $"{snapshotDirectory}/db"))
         {
+            // The id that etcd's default flags produce is in many unrelated clusters.
+            ulong common = MemberIds.OfMember(["http://localhost:2380"], "etcd-cluster");
+            IEnumerable<string> former = backend.ReadAll(Buckets.Members).Concat(backend.ReadAll(Buckets.MembersRemoved))
+                .Select(row => Encoding.ASCII.GetString(row.Key));
+            ulong[] ancestors = [.. Lineage.ParseIds(string.Join(' ', former)).Except([common]).Order().Take(MaxAncestors)];
             tell("Trimming membership information from the backend...", []);
             foreach (byte[] bucket in (byte[][])[Buckets.Members, Buckets.MembersRemoved])
             {
@@ -71,7 +79,7 @@ public static class RestoredMember
             // The amount of the bump is part of the current revision.
             byte[] digest = StateDigest.Of(backend, [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)]);
             new LineageFile(files, DurableDirectories.ParentOf(snapshotDirectory))
-                .Write(Lineage.Restored(digest));
+                .Write(Lineage.Restored(digest) with { Ancestors = ancestors });
         }
 
         var metadata = new Metadata { NodeID = own, ClusterID = cluster };

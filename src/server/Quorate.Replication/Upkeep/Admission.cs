@@ -76,6 +76,20 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
     }
 
     /// <summary>
+    /// Stops a member that has bootstrapped beside a restored peer, which was silent at that time. That loses nothing as long as
+    /// no key was written.
+    /// </summary>
+    public void YieldToRestore(PeerAnswer[] answers)
+    {
+        if (local.Lineage is { Origin: LineageOrigin.Founded } && applier.ReplicatedState.Keyspace.Revision == 1
+            && Array.Find(answers, each => each is { Member.HasPublished: false, Cluster.Lineage.Origin: LineageOrigin.Restored }
+                && each.Cluster.ForbidsBootstrap(local.ClusterId, local.Options.PeerUrls)) is { } peer)
+        {
+            local.Lifetime.Fail("identity", Refusals.EmptyBesideData(local.Options, peer.Member.PeerUrls[0], peer.Cluster!));
+        }
+    }
+
+    /// <summary>
     /// Whether a message shows that its sender has no more of the log than a newcomer, so that there is nothing to ask. Thus
     /// members can found a cluster even if only one of them can open a connection to the other.
     /// </summary>

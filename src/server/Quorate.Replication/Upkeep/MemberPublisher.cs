@@ -13,13 +13,12 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
     private readonly MemberLog _log = local.Log;
     private readonly PeerVersions _versions = new(local);
     private Task _attempt = Task.CompletedTask;
-    private bool _isRefused;
 
     /// <summary>Starts an attempt, unless the member is published or an attempt is running. Called on the member loop.</summary>
     public void PublishUnlessReady()
     {
         if (!local.IsReady && !local.Lifetime.IsRemoved && !local.Cluster.Removed.Contains(local.Id) && _attempt.IsCompleted
-            && !_isRefused)
+            && !local.Published.Task.IsCompleted)
         {
             _attempt = PublishAsync();
             local.Supervisor.Observe("publishing", _attempt);
@@ -47,15 +46,11 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 
             _log.Info("published local member to cluster through raft", _log.Local, ("local-member-attributes", Describe()),
                 _log.Cluster, ("publish-timeout", _options.RequestTimeout));
-            if (_options.Published is { } check
-                && await check(local.Id, local.Cluster, local.Lineage, local.Ending).ConfigureAwait(false) is { } refusal)
+            local.Published.SetResult();
+            if (!_options.AwaitsAdmission)
             {
-                _isRefused = true;
-                local.Lifetime.Fail("--join leads to another cluster", refusal);
-                return;
+                local.SetReady();
             }
-
-            local.SetReady();
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {

@@ -6,11 +6,12 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
-/// Reports peers that this member cannot call, and settings in which the members differ. Both go unnoticed until the leader
-/// changes: followers do not need each other, and only the leader compacts. The same calls fetch the peers'
-/// reports and measure the links.
+/// The one task that polls the peers. It keeps their responses in <see cref="PeerReports"/>, and gives each round to the checks
+/// that need it. Among them are broken links and differing settings, which go unnoticed until the leader changes: followers do
+/// not need each other, and only the leader compacts.
 /// </summary>
-internal sealed class PeerChecks(MemberContext local)
+/// <param name="learn">Stores the lineage of the cluster, if the log has not brought it.</param>
+internal sealed class PeerChecks(MemberContext local, Admission admission, Action<Lineage> learn)
 {
     private const int TicksPerRound = 2;
     private const int FailuresToReport = 4;
@@ -18,41 +19,67 @@ internal sealed class PeerChecks(MemberContext local)
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 
     private readonly SlowLinkCheck _links = new(local);
+    private readonly LeaderlessAdvice _advice = new(local);
 
     /// <summary>The peers whose last calls have failed, and how often since they last connected or disconnected.</summary>
     private Dictionary<ulong, Silence> _silent = [];
 
+    public PeerPatches Patches { get; } = new(local);
+
     public async Task RunAsync()
     {
-        try
+        _advice.WarnIfMoved();
+        ClusterView? checkedView = null;
+        for (long tick = 0; ; tick++)
         {
-            ClusterView? checkedView = null;
-            for (long tick = 0; ; tick++)
+            long start = local.Options.Time.GetTimestamp();
+            TimeSpan pause = local.Options.Time.Coalesce(s_tick);
+            await local.Options.Time.PauseAsync(pause, local.Ending).ConfigureAwait(false);
+            _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - pause);
+            if (_advice.IsDue() || (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
+                || _links.HasSuspect || !ReferenceEquals(checkedView, local.Cluster)
+                || !local.Cluster.Members.Keys.All(local.IsConnected))))
             {
-                long start = local.Options.Time.GetTimestamp();
-                TimeSpan pause = local.Options.Time.Coalesce(s_tick);
-                await local.Options.Time.PauseAsync(pause, local.Ending).ConfigureAwait(false);
-                _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - pause);
-                if (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
-                    || _links.HasSuspect || !ReferenceEquals(checkedView, local.Cluster)
-                    || !local.Cluster.Members.Keys.All(local.IsConnected)))
-                {
-                    checkedView = local.Cluster;
-                    PeerAnswer[] all = await local.AskOthersAsync(
-                        checkedView.Sorted.Where(each => each.HasPublished || !each.IsLearner), local.Ending)
-                        .ConfigureAwait(false);
-                    PeerAnswer[] answers = [.. all.Where(each => each.Member.HasPublished)];
-                    ReportOtherClusters(all);
-                    ReportSilent(answers);
-                    ReportSettings(answers);
-                    _links.Report(answers);
-                    local.PeerReports.Update(local, answers);
-                }
+                checkedView = local.Cluster;
+                await Task.WhenAll(CheckAsync(checkedView), Patches.CheckIfDueAsync(checkedView)).ConfigureAwait(false);
             }
         }
-        catch (OperationCanceledException)
+    }
+
+    private async Task CheckAsync(ClusterView view)
+    {
+        PeerAnswer[] all = await local.AskOthersAsync(view.Sorted.Where(each => each.HasPublished || !each.IsLearner),
+            local.Ending).ConfigureAwait(false);
+        _advice.LogIfDue(view, all);
+        if (local.IsReady)
         {
-            // The member is stopping.
+            PeerAnswer[] answers = [.. all.Where(each => each.Member.HasPublished)];
+            admission.YieldToRestore(all);
+            LearnLineage(view, all);
+            ReportOtherClusters(all);
+            ReportSilent(answers);
+            ReportSettings(answers);
+            _links.Report(answers);
+            local.PeerReports.Update(local, answers);
+        }
+    }
+
+    private void LearnLineage(ClusterView view, PeerAnswer[] answers)
+    {
+        if (local.Lineage is { IsComplete: true } || local.LeaderId == 0)
+        {
+            return;
+        }
+
+        // A member that is down, or runs another program, may have a lineage in its directory.
+        Lineage common = answers.Select(each => each.Cluster?.Lineage).Append(local.Lineage).OfType<Lineage>()
+            .MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
+        bool allAgree = view.Members.Count - 1
+            == answers.Count(each => each.Cluster is { StandingOfAsker: not null } told && told.IsOf(local.ClusterId, common));
+        PeerAnswer? leader = Array.Find(answers, each => each.IsOurs && each.Member.Id == local.LeaderId);
+        if ((allAgree ? common : leader?.Cluster!.Lineage) is { } found)
+        {
+            learn(found);
         }
     }
 

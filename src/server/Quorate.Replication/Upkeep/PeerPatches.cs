@@ -18,26 +18,18 @@ internal sealed class PeerPatches(MemberContext local)
     private readonly Dictionary<ulong, (string Version, long Since)> _outdated = [];
     private ClusterView? _checked;
     private long _last;
-    private Task _check = Task.CompletedTask;
 
     /// <summary>One warning for each outdated member. Any thread may read it.</summary>
     public IReadOnlyList<string> Warnings { get; private set; } = [];
 
-    /// <summary>Called on the member loop at every tick. The check itself runs outside the loop.</summary>
-    public void Tick()
+    public async Task CheckIfDueAsync(ClusterView view)
     {
-        if (local.IsReady && (!ReferenceEquals(_checked, local.Cluster) || _time.GetElapsedTime(_last) >= s_interval)
-            && _check.IsCompleted)
+        if (!local.IsReady || (ReferenceEquals(_checked, view) && _time.GetElapsedTime(_last) < s_interval))
         {
-            (_checked, _last) = (local.Cluster, _time.GetTimestamp());
-            ClusterView view = _checked;
-            _check = local.Options.HasThreads ? Task.Run(() => CheckAsync(view)) : CheckAsync(view);
-            local.Supervisor.Observe("peer-versions", _check);
+            return;
         }
-    }
 
-    private async Task CheckAsync(ClusterView view)
-    {
+        (_checked, _last) = (view, _time.GetTimestamp());
         ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.IsStarted)];
         PeerVersion?[] versions = await Task.WhenAll(others.Select(new PeerVersions(local).AskAsync)).ConfigureAwait(false);
         for (int index = 0; index < others.Length; index++)

@@ -83,11 +83,13 @@ internal sealed class Removal(MemberContext local)
     }
 
     /// <inheritdoc cref="EndAsync"/>
-    public void BeginEnd(TimeSpan linger) => local.Supervisor.Require("removal", EndAsync(linger));
+    public void BeginEnd(TimeSpan linger, IReadOnlyList<ClusterMember>? remaining = null) =>
+        local.Supervisor.Require("removal", EndAsync(linger, remaining));
 
     /// <summary>Ends the removed member when the remaining members no longer need it.</summary>
     /// <param name="linger">How long it answers its peers in any case.</param>
-    public async Task EndAsync(TimeSpan linger)
+    /// <param name="remaining">The members of the cluster, if they are known better than from the local log.</param>
+    private async Task EndAsync(TimeSpan linger, IReadOnlyList<ClusterMember>? remaining = null)
     {
         if (!local.Lifetime.TrySetRemoved())
         {
@@ -98,7 +100,7 @@ internal sealed class Removal(MemberContext local)
         {
             // Ask at once: the others may have been stopped by the time that the lingering ends.
             Task lingering = _time.PauseAsync(linger, local.Ending);
-            bool isKnown = await WaitUntilKnownAsync(lingering, local.Ending).ConfigureAwait(false);
+            bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
             if (_successor is not null && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
@@ -155,10 +157,10 @@ internal sealed class Removal(MemberContext local)
     /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
     /// </summary>
     /// <param name="lingering">Until it completes, the news may still be on its way, so waiting needs no warning.</param>
-    private async Task<bool> WaitUntilKnownAsync(Task lingering, CancellationToken cancellation)
+    private async Task<bool> WaitUntilKnownAsync(Task lingering, IReadOnlyList<ClusterMember> remaining)
     {
         long start = _time.GetTimestamp(), lastLogged = 0;
-        IReadOnlyList<ClusterMember> remaining = local.Cluster.Sorted;
+        CancellationToken cancellation = local.Ending;
         while (!_isReplaced)
         {
             // Learners are asked too: they may have been promoted, and be the only members left.

@@ -20,7 +20,6 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLog _log = local.Log;
     private readonly MemberPublisher _publisher = new(local, proposer);
-    private readonly PeerPatches _patches = new(local);
     private readonly ClusterVersionUpdater _clusterVersion = new(local, proposer);
     private readonly StorageVersionUpdater _storageVersion = new(local, applier);
     private readonly LeaseExpiry _leases = new(local, applier.ReplicatedState, proposer, reads);
@@ -31,8 +30,6 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     private long _lastDowngradeCheck;
     private long _lastCheckpoint;
     private bool _mayFastForward;
-
-    public IReadOnlyList<string> Warnings => _patches.Warnings;
 
     public void Start()
     {
@@ -55,7 +52,6 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     {
         _publisher.PublishUnlessReady();
         FastForward();
-        _patches.Tick();
         local.Silence.Tick();
         if (IsDue(ref _lastVersionCheck, s_versionInterval))
         {

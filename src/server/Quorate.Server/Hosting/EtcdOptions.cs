@@ -1,8 +1,10 @@
 using System.ComponentModel;
 using System.Net;
+using Quorate.Replication.Membership;
 using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Logging;
+using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;
 
@@ -118,6 +120,8 @@ public sealed class EtcdOptions
     /// <summary>The directory of the write-ahead log.</summary>
     internal string WalDirectory =>
         Member.WalDir.Value is { Length: > 0 } directory ? directory : Path.Combine(DataDirectory, "member", "wal");
+
+    internal MemberRecord Record => new(LocalFileSystem.Instance, DataDirectory);
 
     /// <summary>The quota of the database in bytes; negative for none.</summary>
     internal long QuotaBytes =>

@@ -132,17 +132,29 @@ public static partial class EtcdProgram
         using var signals = new StopSignals(HandleSignal);
 
         // Otherwise `systemctl start` would block until `etcdctl cluster init`, which comes after it.
-        var starter = new EtcdServerStarter(log) { Waiting = () => InitDaemon.Notify(log) };
-
-        // Start on another thread: the start may wait for a database that another process has open, and a signal must end that.
-        Task<EtcdServer> starting = Task.Run(() => starter.RunAsync(options, CancellationToken.None));
-        await Task.WhenAny(starting, signalled.Task).ConfigureAwait(false);
-        if (!starting.IsCompleted)
+        var starter = new EtcdServerStarter(options, log) { Waiting = () => InitDaemon.Notify(log) };
+        int? exitCode = null;
+        while (exitCode is null)
         {
-            return EndBySignal(await signalled.Task.ConfigureAwait(false), log);
+            exitCode = await ServeOnceAsync(starter, options, signalled.Task, log).ConfigureAwait(false);
         }
 
-        EtcdServer server;
+        return exitCode.Value;
+    }
+
+    /// <summary>Starts the member, and waits for its end. Returns the exit code, or null if it must start again.</summary>
+    private static async Task<int?> ServeOnceAsync(EtcdServerStarter starter, EtcdOptions options, Task<PosixSignal> signalled,
+        EtcdLog log)
+    {
+        // Start on another thread: the start may wait for a database that another process has open, and a signal must end that.
+        Task<EtcdServer?> starting = Task.Run(() => starter.TryStartAsync(CancellationToken.None));
+        await Task.WhenAny(starting, signalled).ConfigureAwait(false);
+        if (!starting.IsCompleted)
+        {
+            return EndBySignal(await signalled.ConfigureAwait(false), log);
+        }
+
+        EtcdServer? server;
         try
         {
             server = await starting.ConfigureAwait(false);
@@ -173,14 +185,19 @@ public static partial class EtcdProgram
             return Failed;
         }
 
+        if (server is null)
+        {
+            return null;
+        }
+
         await using (server)
         {
             InitDaemon.Notify(log);
             server.Supervisor.Run("idle-memory", () => IdleMemory.ReleaseAsync(server.Ending), server.Ending);
-            await Task.WhenAny(server.Stopped, signalled.Task).ConfigureAwait(false);
-            if (signalled.Task.IsCompleted)
+            await Task.WhenAny(server.Stopped, signalled).ConfigureAwait(false);
+            if (signalled.IsCompleted)
             {
-                PosixSignal signal = await signalled.Task.ConfigureAwait(false);
+                PosixSignal signal = await signalled.ConfigureAwait(false);
                 log.Info("received signal; shutting down",
                     ("signal", signal == PosixSignal.SIGTERM ? "terminated" : "interrupt"));
                 await server.StopAsync().ConfigureAwait(false);
@@ -204,7 +221,7 @@ public static partial class EtcdProgram
         }
 
         log.Warn("starting again, to take the database of another member");
-        return await ServeAsync(options, log).ConfigureAwait(false);
+        return null;
     }
 
     /// <summary>Returns log fields with the reason for an exit, and a remedy if one is known.</summary>

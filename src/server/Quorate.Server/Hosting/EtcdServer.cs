@@ -89,7 +89,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// the cluster do not allow it.
     /// </summary>
     public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
-        new EtcdServerStarter(log).RunAsync(options, cancellation);
+        new EtcdServerStarter(options, log).RunAsync(cancellation);
 
     /// <summary>Starts a member inside another program, and returns when it serves clients.</summary>
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
@@ -102,14 +102,13 @@ public sealed partial class EtcdServer : IAsyncDisposable
     internal static Task<EtcdServer> StartAsync(EtcdServerOptions options, Func<IReadOnlyList<string>, Task>? portsBound,
         CancellationToken cancellation)
     {
-        EtcdOptions flags = options.ToFlags();
-        var start = new EtcdServerStarter(options.OpenLog())
+        var start = new EtcdServerStarter(options.ToFlags(), options.OpenLog())
         {
             LeaseTime = options.LeaseTime,
             PortsBound = portsBound,
             WaitsForVote = true,
         };
-        return start.RunAsync(flags, cancellation);
+        return start.RunAsync(cancellation);
     }
 
     /// <summary>

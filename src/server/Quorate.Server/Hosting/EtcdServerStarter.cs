@@ -4,6 +4,7 @@ using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
@@ -20,11 +21,13 @@ using Quorate.Storage.Wal;
 namespace Quorate.Server.Hosting;
 
 /// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
-internal sealed class EtcdServerStarter(EtcdLog log)
+internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
+    /// <summary>The flags with the addresses and ports that an earlier attempt has chosen.</summary>
+    private EtcdOptions? _completed;
+
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;
-    private bool _isRepeated;
     private ChosenHosts? _chosen;
     private EmptyDirectory? _empty;
     private AuditLog? _audit;
@@ -41,48 +44,41 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     /// <summary>Whether a start with --join returns only when the member is no learner any more.</summary>
     public bool WaitsForVote { get; init; }
 
-    public async Task<EtcdServer> RunAsync(EtcdOptions options, CancellationToken cancellation)
+    /// <summary>Repeats the start of an embedded member until it serves. The program etcd has its own loop.</summary>
+    public async Task<EtcdServer> RunAsync(CancellationToken cancellation)
     {
-        try
+        EtcdServer? server = null;
+        while (server is null)
         {
-            return await RetryUntilStartedAsync(options, cancellation).ConfigureAwait(false);
+            server = await TryStartAsync(cancellation).ConfigureAwait(false);
         }
-        catch when (_audit is not null)
-        {
-            await _audit.DisposeAsync().ConfigureAwait(false);
-            throw;
-        }
+
+        return server;
     }
 
-    private async Task<EtcdServer> RetryUntilStartedAsync(EtcdOptions options, CancellationToken cancellation)
+    /// <summary>Makes one attempt. Returns null if the data directory has changed, so that another one must follow.</summary>
+    public async Task<EtcdServer?> TryStartAsync(CancellationToken cancellation)
     {
         FairScheduler.Shared.Prepare();
         PasswordWork.Prepare();
-        EtcdOptions given = options;
-        while (true)
+        ProcessGuard.Current?.Resume();
+        using var sockets = new BoundSockets(flags.Member.SocketReusePort.Value);
+        try
         {
-            ProcessGuard.Current?.Resume();
-            using var sockets = new BoundSockets(options.Member.SocketReusePort.Value);
-            Prepared prepared = await PrepareAsync(options, sockets, cancellation).ConfigureAwait(false);
-            var guard = new PeerTlsGuard(given, log);
-            try
-            {
-                if (await TryStartAsync(prepared, guard, sockets, cancellation).ConfigureAwait(false) is { } server)
-                {
-                    return server;
-                }
-
-                _empty = null;
-            }
-            catch (DataAppearedException)
-            {
-                // If the files are gone, the next attempt at a copy may begin at any moment.
-                _empty = _empty is { IsComplete: false } ? _empty : null;
-                log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
-            }
-
-            // Keep the ports that the system has chosen.
-            (options, _isRepeated) = (prepared.Options, true);
+            Prepared prepared = await PrepareAsync(_completed ?? flags, sockets, cancellation).ConfigureAwait(false);
+            _completed = flags.Join.IsUsed ? prepared.Options : null;
+            return await StartAsync(prepared, sockets, cancellation).ConfigureAwait(false);
+        }
+        catch (DataAppearedException)
+        {
+            // If the files are gone, the next attempt at a copy may begin at any moment.
+            _empty = _empty is { IsComplete: false } ? _empty : null;
+            log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
+            return null;
+        }
+        finally
+        {
+            await (Interlocked.Exchange(ref _audit, null)?.DisposeAsync() ?? default).ConfigureAwait(false);
         }
     }
 
@@ -103,7 +99,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         (TlsFiles peerTls, TlsFiles clientTls) = (tls.Peers, tls.Clients);
         var binder = new PortBinder(sockets, log);
         EtcdOptions bound = binder.BindClients(binder.BindPeers(unbound, peerTls), clientTls);
-        if (PortsBound is not null && !_isRepeated)
+        if (PortsBound is not null && _completed is null)
         {
             await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
         }
@@ -112,7 +108,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         StartLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectory.Prepare(bound.DataDirectory, log);
-        _audit ??= await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
+        _audit = await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
         SettingNotes.Write(bound, log);
         if (bound.Member.MemoryMlock.Value)
         {
@@ -125,9 +121,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
 
     /// <summary>Starts the member, and then its listeners.</summary>
     /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
-    private async Task<EtcdServer?> TryStartAsync(Prepared prepared, PeerTlsGuard guard, BoundSockets sockets,
-        CancellationToken cancellation)
+    private async Task<EtcdServer?> StartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
     {
+        var guard = new PeerTlsGuard(flags);
         (EtcdOptions options, OperationsOptions operations, TlsSettings tls, bool isInitialized) = prepared;
         PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
         var supervisor = Supervisor.ForProcess(log);
@@ -140,9 +136,8 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         {
             LeaseTime = LeaseTime,
             Supervisor = supervisor,
-            CheckStoredPeerUrls = stored => guard.Check(stored, options.PeerListenUrls),
         };
-        Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls);
+        Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls, transport);
         await using var waiting = new WaitingPorts(listeners, sockets, tls.Clients, log);
         EtcdUrl[] clientUrls = [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value];
         if (joiner is not null && !isInitialized)
@@ -151,11 +146,25 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             Waiting?.Invoke();
         }
 
-        Member member = await StartMemberAsync(settings, joiner, transport, cancellation).ConfigureAwait(false);
+        Member member;
+        try
+        {
+            using var factory = new MemberFactory(
+                joiner is null ? settings : await joiner.PrepareAsync(cancellation).ConfigureAwait(false), transport);
+            guard.Check((await factory.OpenAsync(cancellation).ConfigureAwait(false)).StoredPeerUrls, options.PeerListenUrls);
+            member = await (joiner?.StartAsync(factory, identified: null, cancellation)
+                ?? Member.StartAsync(factory, identified: null, cancellation)).ConfigureAwait(false);
+        }
+        catch (BootstrapException error)
+        {
+            log.Error("bootstrap failed", ("error", error.Message));
+            throw;
+        }
+
         var server = new EtcdServer(member, options, log, _audit);
 
         // The server closes the audit log from now on.
-        _audit = null;
+        (_audit, _empty) = (null, null);
         try
         {
             if (settings.FencesSiblings)
@@ -163,8 +172,9 @@ internal sealed class EtcdServerStarter(EtcdLog log)
                 new SiblingDirectories(settings).Fence();
             }
 
-            guard.Record();
-            _chosen?.Write(options.DataDirectory, log);
+            var lines = new MemberLog(settings.Log);
+            lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
+            lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
             Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
             if (isInitialized && !seated.IsCompleted)
             {
@@ -198,7 +208,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
     /// <summary>Fills in the URLs that the flags leave open.</summary>
     private async Task<EtcdOptions> ChooseAddressesAsync(EtcdOptions options, CancellationToken cancellation)
     {
-        if (options.Join.IsUsed && !_isRepeated)
+        if (options.Join.IsUsed && _completed is null)
         {
             var urls = new JoinUrls(options, log) { Waiting = _empty is null ? null : Waiting };
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
@@ -247,7 +257,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
         return options.With((clustering.InitialCluster, listed));
     }
 
-    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, PeerCalls calls)
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, PeerCalls calls, PeerTransport transport)
     {
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
@@ -259,22 +269,7 @@ internal sealed class EtcdServerStarter(EtcdLog log)
             GetCertificateError = () => CertifiedHost.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
         };
         var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.Tls.Join, calls);
-        return new Joiner(settings, member, network) { SpentId = _spentId };
-    }
-
-    private async Task<Member> StartMemberAsync(MemberOptions options, Joiner? joiner, PeerTransport transport,
-        CancellationToken cancellation)
-    {
-        try
-        {
-            return await (joiner?.StartAsync(transport, cancellation)
-                ?? Member.StartAsync(options, transport, cancellation)).ConfigureAwait(false);
-        }
-        catch (BootstrapException error)
-        {
-            log.Error("bootstrap failed", ("error", error.Message));
-            throw;
-        }
+        return new Joiner(settings, member, network, transport) { SpentId = _spentId };
     }
 
     /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>

@@ -116,7 +116,7 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 return null;
             }
 
-            (IPEndPoint? before, string? last) = ChosenHosts.Read(options.DataDirectory).Names
+            (IPEndPoint? before, string? last) = ChosenHosts.Read(options.Record).Names
                 .Where(each => each.Listener.Port == place.Port && certificate.Match(each.Name))
                 .OrderByDescending(each => each.Listener.Equals(place)).FirstOrDefault();
             string? name = await CertifiedHost.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
@@ -192,7 +192,7 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 return source;
             }
 
-            if (ChosenHosts.Read(options.DataDirectory).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
+            if (ChosenHosts.Read(options.Record).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
             {
                 log.Info("chose the address of the last start, because this host has no route to --join",
                     ("host", last.ToString()));

@@ -1,4 +1,4 @@
-using Quorate.Server.Logging;
+using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting;
@@ -9,9 +9,9 @@ namespace Quorate.Server.Hosting;
 /// --join must have chosen the listener.
 /// </summary>
 /// <param name="given">The flags before any URL was chosen.</param>
-internal sealed class PeerTlsGuard(EtcdOptions given, EtcdLog log)
+internal sealed class PeerTlsGuard(EtcdOptions given)
 {
-    private readonly string _marker = Path.Combine(given.DataDirectory, "member", "had-cluster-secret");
+    private readonly RecordFile _marker = given.Record.HadSecret;
 
     /// <param name="stored">The peer URLs under which the cluster knows this member.</param>
     /// <exception cref="BootstrapException">The member must not start.</exception>
@@ -23,10 +23,10 @@ internal sealed class PeerTlsGuard(EtcdOptions given, EtcdLog log)
         }
 
         string fault = $"the cluster knows this member as {string.Join(',', stored)}, but its peer port would have no TLS";
-        if (File.Exists(_marker))
+        if (_marker.Exists)
         {
             throw new BootstrapException($"{fault}. Add --cluster-secret, which it had at its last start. To turn TLS off, "
-                + $"start it once with --cluster-secret-allow-http as well, or delete {_marker}");
+                + $"start it once with --cluster-secret-allow-http as well, or delete {_marker.Path}");
         }
 
         if (given.Join.IsUsed && !given.Member.ListenPeerUrls.IsSet && !given.Clustering.AdvertisePeerUrls.IsSet)
@@ -39,20 +39,13 @@ internal sealed class PeerTlsGuard(EtcdOptions given, EtcdLog log)
     /// <summary>Records whether the member, which has just started, depends on a secret.</summary>
     public void Record()
     {
-        try
+        if (!given.Security.Secret.IsEnforced)
         {
-            if (!given.Security.Secret.IsEnforced)
-            {
-                File.Delete(_marker);
-            }
-            else if (!File.Exists(_marker))
-            {
-                File.WriteAllBytes(_marker, []);
-            }
+            _marker.Delete();
         }
-        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        else if (!_marker.Exists)
         {
-            log.Warn("failed to record whether this member has a cluster secret", ("error", error.Message));
+            _marker.Write();
         }
     }
 }

@@ -50,6 +50,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
         long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);
         context.Response.Headers[PeerHeaders.Quota] = quota.ToString(CultureInfo.InvariantCulture);
         context.Response.Headers[PeerHeaders.Settings] = member.Options.SharedSettings.Text;
+        context.Response.Headers[PeerHeaders.Ancestors] = handler.Lineage?.AncestorsText;
 
         // Read the index before the members, so that the list is at least as new as the index.
         context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);

@@ -18,6 +18,9 @@ internal static class PeerHeaders
     /// <summary>The lineage of the sender, beside its cluster id. Members without one do not send it.</summary>
     public const string Lineage = "X-Quorate-History";
 
+    /// <summary>In a list of members: the ancestors of its sender's lineage.</summary>
+    public const string Ancestors = "X-Quorate-Ancestors";
+
     /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
     public const string Standing = "X-Quorate-Standing";
 
@@ -58,5 +61,5 @@ internal static class PeerHeaders
         NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
 
     public static Quorate.Replication.Membership.Lineage? LineageOf(HttpResponseMessage response) =>
-        Quorate.Replication.Membership.Lineage.Parse(TextOf(response, Lineage));
+        Quorate.Replication.Membership.Lineage.Parse(TextOf(response, Lineage), TextOf(response, Ancestors));
 }

@@ -98,14 +98,15 @@ internal sealed class Site
         return machine;
     }
 
-    public void Start(Machine machine) => machine.StartWithJoin((options, spentId) =>
+    public void Start(Machine machine) => machine.StartWithJoin((options, transport, spentId) =>
     {
         string[] urls = UsesCommonUrl ? [CommonUrl] : [.. Hosts.Select(host => host.ClientUrl)];
         _lists[machine] = Hosts;
         var network = new JoinNetwork(this, machine, new Random(_random.Next()));
         var settings = new JoinSettings(urls) { Voters = Voters, ReplaceDeadAfter = SpareRun.Patience };
         string zone = Voters > 0 && Founders.Count == 3 ? $"zone{machine.Number % 3}" : "";
-        return new Joiner(settings, options with { Name = _names[machine], Zone = zone }, network) { SpentId = spentId };
+        options = options with { Name = _names[machine], Zone = zone };
+        return new Joiner(settings, options, network, transport) { SpentId = spentId };
     });
 
     /// <summary>

@@ -266,6 +266,27 @@ public sealed class JoinTests
     }
 
     [Fact]
+    public void A_replaced_voter_retires_even_if_all_its_former_peers_are_gone()
+    {
+        var settings = new JoinSettings(["http://etcd.example:2379"]);
+        foreach (VirtualMember old in _cluster.Machines[..3])
+        {
+            ulong id = old.Running.Id;
+            old.Crash();
+            _cluster.RunFor(s_long);
+            _cluster.Wait(_cluster.Leader.Running.RemoveMemberAsync(id, CancellationToken.None));
+            _joining.Names[settings.Urls[0]] = [.. _cluster.RunningMachines];
+            _joining.Join(_cluster.AddMachine($"new-{old.Name}"), settings);
+        }
+
+        Member returned = _cluster.Wait(_joining.Start(_cluster[0], settings));
+        _cluster.RunFor(s_long);
+
+        Assert.True(returned.WasRemoved);
+        Assert.DoesNotContain(_cluster[0].Lines, line => line.Contains("etcdutl recover", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void A_learner_rejoins_with_a_new_id_if_it_lost_its_disk_before_publishing_its_client_urls()
     {
         VirtualMember added = _cluster.AddMachine("d");

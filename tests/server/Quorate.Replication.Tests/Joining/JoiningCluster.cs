@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Running;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;
@@ -36,12 +37,14 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     public Joiner this[VirtualMember machine] => _joiners[machine];
 
     /// <param name="settings">Null to use the first three machines as the --join URLs.</param>
-    public Task<Member> Start(VirtualMember machine, JoinSettings? settings = null, ulong spentId = 0)
+    public async Task<Member> Start(VirtualMember machine, JoinSettings? settings = null, ulong spentId = 0)
     {
         settings ??= new JoinSettings([.. cluster.Machines.Take(3).Select(each => each.ClientUrl)]);
         var options = machine.Options(joins: false) with { Random = new Random(++_starts) };
-        _joiners[machine] = new Joiner(settings, options, new Network(this, machine, options.PeerUrls)) { SpentId = spentId };
-        return _joiners[machine].StartAsync(machine, CancellationToken.None, machine.Attach);
+        Joiner joiner = _joiners[machine] =
+            new Joiner(settings, options, new Network(this, machine, options.PeerUrls), machine) { SpentId = spentId };
+        using var factory = new MemberFactory(await joiner.PrepareAsync(CancellationToken.None).ConfigureAwait(false), machine);
+        return await joiner.StartAsync(factory, machine.Attach, CancellationToken.None).ConfigureAwait(false);
     }
 
     /// <summary>Starts a machine with --join, and waits until joining has finished.</summary>

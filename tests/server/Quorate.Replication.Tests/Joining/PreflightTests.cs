@@ -111,7 +111,7 @@ public sealed class PreflightTests
         _cluster.RunFor(s_long);
         Assert.Empty(ConcernsOf(added));
 
-        new VersionFile(added.Running.Options).Write(added.CompatVersion);
+        added.Running.Options.Record.Joined.Write("3.7", "another mark");
         _cluster.RunFor(2 * s_long);
 
         AssertReports(added, ConcernKind.DirectoryReplaced, "/data of d");

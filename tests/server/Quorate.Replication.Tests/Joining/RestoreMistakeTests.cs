@@ -1,3 +1,4 @@
+using System.Text;
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Tests.Members;
@@ -5,6 +6,7 @@ using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Tests.Joining;
 
@@ -195,14 +197,97 @@ public sealed class RestoreMistakeTests
         void Add() => _cluster.Wait(member.AddMemberAsync([_cluster[1].PeerUrl], isLearner: false, CancellationToken.None));
     }
 
-    private static void RestoreAlone(VirtualMember machine) => Restore(machine, [(machine.Name, [Placeholder])]);
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_restored_cluster_at_a_stale_address_blocks_a_cold_start_only_while_it_responds_with_this_data(bool isRelated)
+    {
+        Bootstrap(_cluster.Machines);
+        VirtualMember stale = _cluster.AddMachine("stale");
+        RestoreAlone(stale, isRelated ? _cluster[0].Running.Id : 0x123);
+        _cluster.Machines[..3].ForEach(machine => machine.Crash());
+        Bootstrap([stale]);
+        _joining.Names[_cluster[2].ClientUrl] = [_cluster[2], stale];
+        if (isRelated)
+        {
+            _cluster.Machines[..2].ForEach(AssertRefused);
+            stale.Stop();
+        }
 
-    private static void Restore(VirtualMember machine, IReadOnlyList<(string, IReadOnlyList<string>)> initialCluster)
+        Task<Member> start = _joining.Start(_cluster[0]);
+        _joining.Join(_cluster[1]);
+        _joining.Finish(_cluster[0], start);
+
+        _cluster.Put(_cluster[0], "k", "v");
+        Assert.Equal("v", _cluster.Get(_cluster[1], "k"));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void When_a_cut_off_host_returns_its_recovery_stops_the_old_cluster_but_its_restore_does_not(bool isRecovery)
+    {
+        Bootstrap(_cluster.Machines);
+        (VirtualMember cutOff, ulong id) = (_cluster[2], _cluster[2].Running.Id);
+        foreach (VirtualMember machine in _cluster.Machines[..2])
+        {
+            machine.Stop();
+            _joining.Join(machine);
+        }
+
+        cutOff.Stop();
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        _cluster.Wait(_cluster.Leader.Running.RemoveMemberAsync(id, CancellationToken.None));
+        _cluster.Machines.ForEach(machine => _joining.Names[machine.ClientUrl] = []);
+        cutOff.Adjust = options => options with { ForceNewCluster = isRecovery };
+        if (!isRecovery)
+        {
+            RestoreAlone(cutOff, id);
+        }
+
+        _cluster.Wait(_joining.Start(cutOff));
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        _joining.Names.Clear();
+        _cluster.RunFor(TimeSpan.FromSeconds(40));
+
+        Assert.Equal([isRecovery, isRecovery, !isRecovery], _cluster.Machines.Select(machine =>
+            machine.Running.Failure?.Message.StartsWith("there are two clusters", StringComparison.Ordinal) == true));
+    }
+
+    [Fact]
+    public void Status_gives_no_advice_to_restart_or_recover_while_the_other_hosts_join_a_restored_member()
+    {
+        Task<Member>[] starts = [.. _cluster.Machines[1..].Select(machine => _joining.Start(machine))];
+        _cluster.RunFor(TimeSpan.FromSeconds(20));
+        RestoreAlone(_cluster[0]);
+        _cluster.Wait(_joining.Start(_cluster[0]));
+
+        _cluster.Until(() =>
+        {
+            Assert.All(_cluster.Machines, machine =>
+                Assert.DoesNotMatch("(?i)restart|recover", _joining[machine].Describe().Problem ?? ""));
+            return starts.All(start => start.IsCompleted);
+        });
+    }
+
+    private static void RestoreAlone(VirtualMember machine, ulong ancestor = 0) =>
+        Restore(machine, [(machine.Name, [Placeholder])], ancestor);
+
+    private static void Restore(VirtualMember machine, IReadOnlyList<(string, IReadOnlyList<string>)> initialCluster,
+        ulong ancestor = 0)
     {
         const string Snapshots = "/data/member/snap";
         IFileSystem files = (machine.Disk = new SimulatedDisk(1)).Mount();
         files.CreateDurableDirectory(Snapshots);
-        Backend.Open(files, $"{Snapshots}/db").Dispose();
+        using (Backend snapshot = Backend.Open(files, $"{Snapshots}/db"))
+        {
+            if (ancestor != 0)
+            {
+                snapshot.Put(Buckets.Members, Encoding.ASCII.GetBytes($"{ancestor:x}"), "{}"u8.ToArray());
+                snapshot.Commit();
+            }
+        }
+
         IReadOnlyList<ClusterMember> members = new InitialCluster(initialCluster).ToMembers("virtual");
         ulong id = members.Single(member => member.Name == machine.Name).Id;
         RestoredMember.Write(files, Snapshots, "/data/member/wal", id, members, bump: 0, (_, _) => { });

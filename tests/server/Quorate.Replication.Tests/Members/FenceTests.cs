@@ -55,20 +55,53 @@ public sealed class FenceTests
         Assert.Equal(!isGo, Record.Exception(() => old.Start()) is BootstrapException);
     }
 
-    [Fact]
-    public void The_fence_of_an_earlier_release_holds()
+    [Theory]
+    [InlineData("founded-0-1\nstart it with --force-new-cluster\n", "bootstrapped a second cluster", "start it with")]
+    [InlineData("\r\nrun `etcdutl recover`\r\nthe error\r\n", "the error", "run `etcdutl recover`")]
+    [InlineData("f@unded-0-1\n#?! --force-new-cluster\nthe error\n", "history is damaged", "replace this member")]
+    [InlineData("founded-0-1\n#?! --force-new-cluster\nthe error\n\ncrc32c 0\n", "history is damaged", "replace this member")]
+    public void A_fence_holds_if_it_is_from_an_earlier_release_or_damaged(string content, string error, string advice)
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         machine.Stop();
-        using (IFile file = machine.Disk.Mount().Open("/data/member/history", OpenMode.Create))
-        {
-            file.SetLength(0);
-            file.Write(0, "founded-0-1\nthe remedy\n"u8);
-        }
+        new RecordFile(machine.Disk.Mount(), "/data/member", "history").Write(content);
 
         BootstrapException refusal = Assert.Throws<BootstrapException>(() => machine.Start());
-        Assert.Contains("bootstrapped a second cluster", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal("the remedy", refusal.Advice);
+        Assert.Contains(error, refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith(advice, refusal.Advice, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("some\ngarbage")]
+    [InlineData("LINEAGE\ngarbage\nmore garbage")]
+    [InlineData("founded-0-bad\n\n\n\ncrc32c 12345678")]
+    public void Damage_is_no_fence_and_the_member_learns_its_lineage_again(string content)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        Lineage lineage = cluster[0].Running.Lineage!;
+        cluster[0].Stop();
+        new RecordFile(cluster[0].Disk.Mount(), "/data/member", "history").Write(content.Replace("LINEAGE", $"{lineage}"));
+
+        cluster[0].Start();
+        cluster.Until(() => cluster[0].Running is { IsReady: true, Lineage: not null });
+
+        Assert.Equal(lineage, cluster[0].Running.Lineage);
+        Assert.Single(cluster[0].Lines, line => line.Contains("member/history is damaged", StringComparison.Ordinal));
+    }
+
+    /// <summary>Earlier releases take any second line for the remedy of a fence, and the third one for its error.</summary>
+    [Theory]
+    [InlineData("", "")]
+    [InlineData("the remedy", "the error")]
+    public void The_first_three_lines_are_those_that_earlier_releases_read(string advice, string error)
+    {
+        IFileSystem files = new SimulatedDisk(1).Mount();
+        LineageFile file = new MemberRecord(files, "/data").Lineage;
+        file.Write(Lineage.Parse("restored-5-a", "b c"), advice, error);
+
+        Assert.Equal(["restored-5-a", advice, error], new RecordFile(files, "/data/member", "history").Read()[..3]);
+        Assert.Equal([11UL, 12UL], file.Read()!.Ancestors);
+        Assert.Equal(advice, file.ReadFence()?.Advice ?? "");
     }
 
     [Theory]

@@ -243,11 +243,11 @@ public sealed class JoinTests : IDisposable
         _directory.CreateSubdirectory("member");
         var log = new RecordedLog().Log;
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_limit.Token);
-        Task waiting = new EtcdServerStarter(log) { Waiting = stop.Cancel }.RunAsync(options, stop.Token);
+        Task waiting = new EtcdServerStarter(options, log) { Waiting = stop.Cancel }.RunAsync(stop.Token);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         Assert.False(_limit.IsCancellationRequested, "the member did not report that it waits");
 
-        new ChosenHosts(IPAddress.Loopback, []).Write(options.DataDirectory, log);
+        new ChosenHosts(IPAddress.Loopback, []).Write(options.Record);
 
         options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1");
         Assert.Equal(IPAddress.Loopback, (await new JoinUrls(options, log).ApplyAsync(_limit.Token)).Chosen.Address);

@@ -1,4 +1,5 @@
 using Quorate.Replication.Joining;
+using Quorate.Replication.Running;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 
@@ -14,7 +15,7 @@ public sealed partial class Machine
     private static readonly TimeSpan s_callLifetime = TimeSpan.FromSeconds(3);
 
     private readonly Dictionary<ulong, TimeSpan> _peerCalls = [];
-    private Func<MemberOptions, ulong, Joiner>? _newJoiner;
+    private Func<MemberOptions, IPeerTransport, ulong, Joiner>? _newJoiner;
     private ulong _spentId;
     private MountPoint? _mountPoint;
 
@@ -81,7 +82,7 @@ public sealed partial class Machine
     /// Creates the object that implements --join, each time the process starts. Its arguments are the member's options and the
     /// machine's previous member id, which must not be reused (<see cref="Joiner.SpentId"/>).
     /// </param>
-    internal void StartWithJoin(Func<MemberOptions, ulong, Joiner> newJoiner)
+    internal void StartWithJoin(Func<MemberOptions, IPeerTransport, ulong, Joiner> newJoiner)
     {
         _newJoiner = newJoiner;
         StartIfDown();
@@ -100,9 +101,11 @@ public sealed partial class Machine
         int incarnation = Incarnation;
         _peerCalls.Clear();
         _mountPoint = new MountPoint(Files);
-        Joiner joiner = Joiner = _newJoiner!(Options() with { ClientUrls = [ClientUrl], Files = _mountPoint }, _spentId);
+        Joiner joiner = Joiner =
+            _newJoiner!(Options() with { ClientUrls = [ClientUrl], Files = _mountPoint }, _transport!, _spentId);
         _spentId = 0;
-        Member member = await joiner.StartAsync(_transport!, CancellationToken.None, Identified);
+        using var factory = new MemberFactory(await joiner.PrepareAsync(CancellationToken.None), _transport!);
+        Member member = await joiner.StartAsync(factory, Identified, CancellationToken.None);
         _cluster.Begin(async () =>
         {
             try

@@ -365,7 +365,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 Lineage = Lineage,
                 Report = own switch
                 {
-                    { Options.CanBeSpare: true } => ((IMember)own).Report,
+                    _ when own.Options.CanBeSpare || machine.MayBeMisplaced => ((IMember)own).Report,
                     { IsReady: true, LeaderId: not 0 } => null,
                     _ => new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
                 },

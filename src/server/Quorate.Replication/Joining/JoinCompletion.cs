@@ -5,8 +5,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>Makes the cluster's record of a running member match its flags: first its peer URLs, then its vote.</summary>
-internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
-    SplitCheck split)
+/// <param name="admitted">Completes when the member may keep running after a cold start, or has failed.</param>
+internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
+    Task admitted)
 {
     private readonly MemberOptions _options = member.Options;
     private readonly MemberLog _log = new(member.Options.Log) { LocalId = member.Id.ToString("x") };
@@ -26,9 +27,10 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
     private async Task<bool> StepAsync()
     {
         bool isReady = member.IsReady;
-        if (isReady && await split.LookAgainAsync(member).ConfigureAwait(false) is { } refusal)
+        await (isReady ? admitted : Task.CompletedTask).ConfigureAwait(false);
+        if (member.Failure is not null)
         {
-            member.Fail("--join leads to another cluster", refusal);
+            await member.Stopped.ConfigureAwait(false);
             return true;
         }
 
@@ -49,7 +51,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
 
             if (!own.IsLearner || settings.StaysLearner)
             {
-                new SpareCopy(_options.Files, _options.DataDirectory, _options.LogDirectory).Keep();
+                SpareCopy.In(_options).Keep();
                 _log.Info(own.IsLearner ? "this member is a learner of its cluster" : "this member is a voter of its cluster",
                     _log.Local);
                 return true;
@@ -61,7 +63,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         {
             // A member whose log ends before its own addition knows no peer that could tell it of its removal.
             await _finder.ConfirmAsync(listing, each => each.Id == member.Id, member.Ending).ConfigureAwait(false);
-            await member.EndAsRemovedAsync().ConfigureAwait(false);
+            member.Retire(listing.Members);
             await member.Stopped.WaitAsync(member.Ending).ConfigureAwait(false);
             return true;
         }
@@ -107,8 +109,7 @@ internal sealed class Settling(JoinSettings settings, Member member, IJoinNetwor
         if (answers.Count == 0)
         {
             throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for a voter of this cluster to respond",
-                string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)),
-                $"check --join, or {ClusterFinder.Recovery}");
+                string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)), "check --join", mayLackQuorum: true);
         }
 
         // A restored or recovered copy of the cluster can have the same ids.

@@ -1,19 +1,15 @@
-using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol.Verdicts;
-using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
-/// Asks the peers about themselves at intervals while something is missing. Without a leader, it logs which members are at
-/// fault and what to do. With one, it learns the cluster's lineage, if the log has not brought that. It stops an
-/// empty member that has bootstrapped beside a restored one.
+/// Logs which members are at fault while there is no leader, and what to do. The member keeps waiting in any case: an operator
+/// may be replacing its peers one by one, at the same addresses, by members of its own cluster.
 /// </summary>
-internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, Applier applier)
+internal sealed class LeaderlessAdvice(MemberContext local)
 {
     private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
         + "\"Change addresses\" in docs/operations/members.md";
@@ -22,8 +18,9 @@ internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, A
 
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
+    private (long Since, bool IsLong) _quiet = (local.Options.Time.GetTimestamp(), local.Options.UsesJoin);
 
-    public async Task RunAsync()
+    public void WarnIfMoved()
     {
         if (local.IsRestart && !_options.UsesJoin && DescribeMove() is { } move
             && (local.Cluster.Members.Count > 1 || !_options.PeerUrls.AreOnLoopback()))
@@ -32,84 +29,30 @@ internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, A
                 ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
                     + $"--peer-urls={string.Join(',', _options.PeerUrls)}`"));
         }
-
-        // An ordinary election takes up to two election timeouts. It needs no explanation.
-        bool hadLeader = true;
-        while (true)
-        {
-            bool hasLeader = local.LeaderId != 0;
-            bool hasAsked = hasLeader ? await LearnLineageAsync().ConfigureAwait(false)
-                : !hadLeader && await ExplainAsync().ConfigureAwait(false);
-            hadLeader = hasLeader;
-            await YieldToRestoreAsync().ConfigureAwait(false);
-            TimeSpan pause = hasAsked ? s_interval : 2 * _options.ElectionTimeout;
-            await _options.Time.PauseAsync(hasLeader ? _options.Time.Coalesce(pause) : pause, local.Ending).ConfigureAwait(false);
-        }
     }
 
-    /// <summary>A restored peer may have been silent at the first start. Giving up loses no key until one is written.</summary>
-    private async Task YieldToRestoreAsync()
+    /// <summary>
+    /// An ordinary election takes up to two election timeouts, and needs no explanation. A member with --join first finds out
+    /// whether its cluster lives on elsewhere, because the advice to recover would then split it.
+    /// </summary>
+    public bool IsDue()
     {
-        bool IsUnused() => local.IsReady && lineage.Current is { Origin: LineageOrigin.Founded }
-            && applier.ReplicatedState.Keyspace.Revision == 1;
+        _quiet = local.LeaderId == 0 ? _quiet : (_options.Time.GetTimestamp(), _options.UsesJoin);
+        return !local.Lifetime.IsRemoved && _options.Time.GetElapsedTime(_quiet.Since)
+            >= (_quiet.IsLong ? s_interval : 2 * _options.ElectionTimeout);
+    }
 
-        if (!IsUnused())
+    public void LogIfDue(ClusterView view, PeerAnswer[] answers)
+    {
+        ClusterMember[] voters = view.Voters;
+        PeerAnswer[] missing = [.. answers.Where(each => !each.IsOurs && !each.Member.IsLearner)];
+        if (!IsDue() || missing.Length == 0 || voters.Length - missing.Length >= Majority.Of(voters.Length))
         {
             return;
         }
 
-        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Voters.Where(each => !each.HasPublished), local.Ending)
-            .ConfigureAwait(false);
-        if (Array.Find(answers, each => each.Cluster is { Lineage.Origin: LineageOrigin.Restored } other
-            && other.ForbidsBootstrap(local.ClusterId, _options.PeerUrls)) is { } restored && IsUnused())
-        {
-            local.Lifetime.Fail("identity", Refusals.EmptyBesideData(_options, restored.Member.PeerUrls[0], restored.Cluster!));
-        }
-    }
-
-    /// <summary>Returns false if there was no need to ask.</summary>
-    private async Task<bool> LearnLineageAsync()
-    {
-        if (lineage.IsComplete || !local.IsReady)
-        {
-            return false;
-        }
-
-        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, local.Ending).ConfigureAwait(false);
-        RemoteCluster? leader = answers.FirstOrDefault(each => each.Member.Id == local.LeaderId)?.Cluster;
-        Lineage? found = leader?.ClusterId == local.ClusterId ? leader.Lineage : null;
-
-        // A member that is down, or runs another program, may have a lineage in its directory.
-        Lineage[] known = [.. answers.Select(each => each.Cluster?.Lineage).Append(lineage.Current).OfType<Lineage>()];
-        Lineage common = known.MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
-        if (answers.All(each => each.Cluster is { StandingOfAsker: not null } answer && answer.IsOf(local.ClusterId, common)))
-        {
-            found = common;
-        }
-
-        if (found is not null)
-        {
-            applier.Call(() => lineage.Learn(found));
-        }
-
-        return true;
-    }
-
-    /// <summary>
-    /// Logs why there is no leader. The member keeps waiting in any case: an operator may be replacing its peers one by one, at
-    /// the same addresses, by members of its own cluster. Returns false if there was nothing to say.
-    /// </summary>
-    private async Task<bool> ExplainAsync()
-    {
-        ClusterMember[] voters = local.Cluster.Voters;
+        _quiet = (_options.Time.GetTimestamp(), IsLong: true);
         ClusterMember[] others = [.. voters.Where(each => each.Id != local.Id)];
-        PeerAnswer[] answers = await local.AskOthersAsync(others, local.Ending).ConfigureAwait(false);
-        PeerAnswer[] missing = [.. answers.Where(each => !each.IsOurs)];
-        if (local.LeaderId != 0 || missing.Length == 0 || voters.Length - missing.Length >= Majority.Of(voters.Length))
-        {
-            return false;
-        }
-
         if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
         {
             // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
@@ -122,20 +65,19 @@ internal sealed class ClusterSurvey(MemberContext local, LocalLineage lineage, A
         {
             _log.Error("this member belongs to a different cluster than its peers; waiting for members of its own",
                 _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)));
-            return true;
+            return;
         }
 
         string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Member, each.Cluster)));
         _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
             ("error", faults), ("remedy", Remedy(others)));
-        return true;
     }
 
     private string DescribeForeign(string url, RemoteCluster foreign)
     {
         if (foreign.ClusterId == local.ClusterId)
         {
-            return $"history mismatch: {url} has lineage {foreign.Lineage}, this member {lineage.Current}; {Lineage.Advice}";
+            return $"history mismatch: {url} has lineage {foreign.Lineage}, this member {local.Lineage}; {Lineage.Advice}";
         }
 
         string remedy = local.IsRestart

@@ -1,0 +1,53 @@
+using Quorate.Replication.Lifecycle;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Finds out what runs at an endpoint of --join while this member starts. It also asks the peer port, because a client port tells
+/// nothing before its member has had a leader, nor without a login, which needs a quorum.
+/// </summary>
+internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwork network, IPeerTransport transport)
+{
+    private static readonly TimeSpan s_readTimeout = TimeSpan.FromSeconds(3);
+
+    public async Task<HostState> AskAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
+    {
+        Task<Outcome<MemberListing>> ListAsync(bool isLinearizable, TimeSpan limit) =>
+            Outcome<MemberListing>.OfAsync(endpoint, at => network.ListAsync(at, isLinearizable, limit, cancellation));
+
+        IReadOnlyList<string> likely = own.Members.FirstOrDefault(member => endpoint.IsAmong(member.ClientUrls))?.PeerUrls
+            ?? GuessPeerUrls(endpoint);
+        Task<RemoteCluster?> atPeerPort = transport.AskAsync([.. likely.Except(own.PeerUrls)], cancellation, timeout);
+        Task<Outcome<MemberListing>> atClientPort = ListAsync(isLinearizable: false, timeout);
+        HostState host = await atPeerPort.ConfigureAwait(false) is { } told ? HostState.Of(told, likely)
+            : await atClientPort.ConfigureAwait(false) switch
+            {
+                { Answer: { } listing } => await listing.AskSenderAsync(transport, cancellation).ConfigureAwait(false),
+                { Error: JoinFlagException { NeedsLogin: true } } => new HostState(0, null, [], []) { IsStarting = true },
+                var failed => throw failed.Error!,
+            };
+
+        // Go etcd does not report whether it has a leader, and any member needs some seconds to notice that it has lost it.
+        return !host.Serves || new Kinship(own, host).IsSameCluster
+            || await ListAsync(isLinearizable: true, s_readTimeout).ConfigureAwait(false) is { Error: null or JoinFlagException }
+                ? host : host with { HasLeader = false };
+    }
+
+    /// <summary>Members have much the same flags, so another one's ports lie as far apart as those of this one.</summary>
+    private string[] GuessPeerUrls(JoinEndpoint endpoint)
+    {
+        if (JoinEndpoint.Parse(endpoint.Url) is not { } other || JoinEndpoint.Parse(own.PeerUrls[0]) is not { } peer
+            || own.ClientUrls.Select(JoinEndpoint.Parse).FirstOrDefault() is not { } client
+            || other.Port + peer.Port - client.Port is not (> 0 and <= ushort.MaxValue and int port))
+        {
+            return [];
+        }
+
+        // Its certificate covers the name if this member uses one too.
+        string host = peer.HostNameType == UriHostNameType.Dns && settings.Urls.Count > 1 ? other.Host
+            : endpoint.Address ?? other.Host;
+        return [$"{peer.Scheme}://{(host.Contains(':') && host[0] != '[' ? $"[{host}]" : host)}:{port}"];
+    }
+}
