@@ -123,8 +123,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             DatabaseSize = status?.DbSize,
             Quota = status is { DbSizeQuota: not 0 } ? status.DbSizeQuota : null,
             Version = status?.Version,
-            QuorateVersion = own?.QuorateVersion,
-            QuorateCommit = own?.QuorateCommit,
+
+            // Only one release sends a report without its version.
+            QuorateVersion = own?.Report?.QuorateVersion is "" ? "0.3.0" : own?.Report?.QuorateVersion,
+            QuorateCommit = own?.Report?.QuorateCommit is { Length: > 0 } commit ? commit : null,
         }.With(own is null ? Array.Find(contacts, each => each is { IsConnected: true, Report: not null })?.Report : own.Report);
     }
 
@@ -238,27 +240,17 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             ContactListResponse told = await Calls.CallAsync(url, (calls, options) =>
                 new Contacts.ContactsClient(calls).ContactListAsync(new ContactListRequest(), options), cancellation)
                 .ConfigureAwait(false);
-            if (told.Header?.MemberId != status.Header.MemberId)
-            {
-                return new Answer(url, status, []) { Stray = told.Header?.ClusterId == status.Header.ClusterId ? told : null };
-            }
-
-            return new Answer(url, status, told.Contacts)
-            {
-                // Only one release has this service and does not report its version.
-                QuorateVersion = told.QuorateVersion.Length > 0 ? told.QuorateVersion : "0.3.0",
-                QuorateCommit = told.QuorateCommit.Length > 0 ? told.QuorateCommit : null,
-                Report = told,
-            };
+            return told.Header?.MemberId == status.Header.MemberId ? new Answer(url, status) { Report = told }
+                : new Answer(url, status) { Stray = told.Header?.ClusterId == status.Header.ClusterId ? told : null };
         }
         catch (EtcdException error)
         {
             // Go etcd does not have this service, and a diverged member refuses it.
-            return new Answer(url, status, []) { HasDiverged = error.Kind == EtcdErrorKind.MemberDiverged };
+            return new Answer(url, status) { HasDiverged = error.Kind == EtcdErrorKind.MemberDiverged };
         }
     }
 
-    private sealed record Answer(string? Url, StatusResponse Status, IReadOnlyList<Contact> Contacts)
+    private sealed record Answer(string? Url, StatusResponse Status)
     {
         public ulong Id => Status.Header.MemberId;
 
@@ -271,8 +263,6 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         /// <summary>The report of another member, to which a load balancer has passed the second call.</summary>
         public ContactListResponse? Stray { get; init; }
 
-        public string? QuorateVersion { get; init; }
-
-        public string? QuorateCommit { get; init; }
+        public IEnumerable<Contact> Contacts => Report?.Contacts ?? [];
     }
 }

@@ -53,7 +53,8 @@ public sealed class ClusterVerdict
     /// followers show it. Voters that only fail to apply entries still acknowledge them.
     /// </summary>
     internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
-        && ((member.IsCommitStalled && (member.IsLeader || VotersUp < Quorum)) || (member.IsApplyStalled && VotersUp == 0)));
+        && ((member.Report.IsCommitStalled && (member.IsLeader || VotersUp < Quorum))
+            || (member.Report.IsApplyStalled && VotersUp == 0)));
 
     internal Placement Placement => new(this);
 

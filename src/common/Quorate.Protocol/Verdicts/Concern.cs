@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate;
@@ -28,41 +29,5 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
 
     internal MemberFinding ToFinding() => new() { Kind = (int)Kind, MemberId = MemberId, Text = Text };
 
-    internal static string NameOf(ConcernKind kind) => kind switch
-    {
-        ConcernKind.NoQuorum => "no_quorum",
-        ConcernKind.NoLeader => "no_leader",
-        ConcernKind.MemberDown => "member_down",
-        ConcernKind.NeverStarted => "never_started",
-        ConcernKind.Alarm => "alarm",
-        ConcernKind.LearnerWaits => "learner_waits",
-        ConcernKind.EvenVoters => "even_voters",
-        ConcernKind.QuotasDiffer => "quotas_differ",
-        ConcernKind.Diverged => "diverged",
-        ConcernKind.NotCompacted => "not_compacted",
-        ConcernKind.DiskLow => "disk_low",
-        ConcernKind.Other => "other",
-        ConcernKind.SettingsDiffer => "settings_differ",
-        ConcernKind.CannotRejoin => "cannot_rejoin",
-        ConcernKind.JoinWaits => "join_waits",
-        ConcernKind.PeerUnreachable => "peer_unreachable",
-        ConcernKind.OtherCluster => "other_cluster",
-        ConcernKind.SilentEndpoint => "silent_endpoint",
-        ConcernKind.DirectoryReplaced => "directory_replaced",
-        ConcernKind.CertificateExpiring => "certificate_expiring",
-        ConcernKind.CertificateExpired => "certificate_expired",
-        ConcernKind.TlsFileInvalid => "tls_file_invalid",
-        ConcernKind.SecretRotation => "secret_rotation",
-        ConcernKind.SecretMismatch => "secret_mismatch",
-        ConcernKind.Unprotected => "unprotected",
-        ConcernKind.SlowDisk => "slow_disk",
-        ConcernKind.SlowLink => "slow_link",
-        ConcernKind.NoProgress => "no_progress",
-        ConcernKind.MemberStalled => "member_stalled",
-        ConcernKind.ReplacementPending => "replacement_pending",
-        ConcernKind.ZoneCritical => "zone_critical",
-        ConcernKind.MemoryLow => "memory_low",
-        ConcernKind.LogStalled => "log_stalled",
-        _ => throw new ArgumentOutOfRangeException(nameof(kind)),
-    };
+    internal static string NameOf(ConcernKind kind) => JsonNamingPolicy.SnakeCaseLower.ConvertName(kind.ToString());
 }

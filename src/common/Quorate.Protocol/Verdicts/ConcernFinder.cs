@@ -36,9 +36,9 @@ internal static class ConcernFinder
             .OrderBy(each => each.IsFault ? 0 : 1));
         found.AddRange(memory);
         found.AddRange(SlowLinks(cluster));
-        found.AddRange(cluster.Members.Where(member => member.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
+        found.AddRange(cluster.Members.Where(member => member.Report.IsDiskLow).Select(member => new Concern(ConcernKind.DiskLow,
             member.Id, $"The disk of {member.Label} is nearly full. Free some space, or compact old revisions")));
-        if (cluster.Members.Any(member => member.NeedsCompaction))
+        if (cluster.Members.Any(member => member.Report.NeedsCompaction))
         {
             found.Add(new Concern(ConcernKind.NotCompacted, 0, "The database has reached half of its quota, and is not "
                 + "being compacted. Restart the members one by one with --auto-compaction-retention=1h, or compact it now",
@@ -57,7 +57,7 @@ internal static class ConcernFinder
         }
 
         found.AddRange(cluster.Members
-            .Where(each => each is { IsLearner: true, IsUp: true, NeedsNoPromotion: false, Name: not "" })
+            .Where(each => each is { IsLearner: true, IsUp: true, Name: not "", Report: { StaysLearner: false, IsSpare: false } })
             .Select(learner => new Concern(ConcernKind.LearnerWaits, learner.Id,
                 $"{learner.Label} is a learner, and does not vote. Unless that is intended, promote it",
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));
@@ -123,7 +123,8 @@ internal static class ConcernFinder
 
         // A learner publishes itself only when it has caught up, which can take minutes.
         bool mayBeJoining = member is { IsLearner: true, Condition: MemberCondition.Unstarted };
-        Contact? dial = cluster.Members.SelectMany(each => each.FailedDials).Where(each => each.MemberId == member.Id)
+        Contact? dial = cluster.Members.SelectMany(each => each.Report.Contacts)
+            .Where(each => each.MemberId == member.Id && each.DialError.Length > 0)
             .MaxBy(each => each.IsTlsRefused);
         string error = dial is null ? "" : $" ({string.Concat(dial.DialError.Where(letter => !char.IsControl(letter)))})";
         if (dial is { IsTlsRefused: true } && member.Condition != MemberCondition.Unstarted)

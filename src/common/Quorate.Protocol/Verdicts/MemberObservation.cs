@@ -45,56 +45,20 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>What its own checks have found. Equal findings of several members count as one.</summary>
     internal IReadOnlyList<Concern> Findings { get; init; } = [];
 
-    /// <summary>Whether it reports <see cref="ConcernKind.NotCompacted"/>.</summary>
-    internal bool NeedsCompaction { get; init; }
+    /// <summary>What it says about itself; empty if that is unknown. It must not be changed.</summary>
+    internal ContactListResponse Report { get; private init; } = new();
 
-    /// <summary>Whether it reports <see cref="ConcernKind.DiskLow"/>.</summary>
-    internal bool IsDiskLow { get; init; }
+    internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 
-    /// <summary>Whether it knows of pending entries that are not being committed.</summary>
-    internal bool IsCommitStalled { get; init; }
-
-    /// <summary>Whether it has stopped applying entries.</summary>
-    internal bool IsApplyStalled { get; init; }
-
-    /// <summary>Null unless it is known to have a cluster secret.</summary>
-    internal SecretReport? Secret { get; init; }
-
-    /// <summary>Its contacts with the members that it has failed to call.</summary>
-    internal IReadOnlyList<Contact> FailedDials { get; init; } = [];
-
-    /// <summary>Empty if it has none, or is not known.</summary>
-    internal string Zone { get; init; } = "";
-
-    internal long LeaderPriority { get; init; }
-
-    /// <summary>Whether it is a learner on purpose, or a spare that the leader promotes when there is a place.</summary>
-    internal bool NeedsNoPromotion { get; init; }
-
-    internal IReadOnlyList<Spare> Spares { get; init; } = [];
-
-    internal IReadOnlyList<AutomaticChange> Changes { get; init; } = [];
+    internal string Zone => Report.Zone;
 
     /// <summary>Passes what is known about the member on to a client.</summary>
     internal void AddTo(Contact contact)
     {
         contact.IsBehind = Condition == MemberCondition.Behind;
         contact.IsIsolated = Condition == MemberCondition.Isolated;
-        contact.Report = new ContactListResponse
-        {
-            HasDiverged = HasDiverged,
-            Quota = Quota ?? 0,
-            NeedsCompaction = NeedsCompaction,
-            IsDiskLow = IsDiskLow,
-            IsCommitStalled = IsCommitStalled,
-            IsApplyStalled = IsApplyStalled,
-            Secret = Secret,
-            Zone = Zone,
-            LeaderPriority = LeaderPriority,
-            StaysLearner = NeedsNoPromotion,
-            Changes = { Changes },
-            Findings = { Findings.Select(each => each.ToFinding()) },
-        };
+        contact.Report = Report.Clone();
+        contact.Report.Contacts.Clear();
     }
 
     /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
@@ -102,19 +66,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     {
         // A leader that cannot commit is ahead of the others.
         Condition = IsUp && (report.IsApplyStalled || (report.IsCommitStalled && !IsLeader)) ? MemberCondition.Behind : Condition,
-        IsCommitStalled = report.IsCommitStalled,
-        IsApplyStalled = report.IsApplyStalled,
         HasDiverged = report.HasDiverged,
         Quota = report.Quota != 0 ? report.Quota : Quota,
-        NeedsCompaction = report.NeedsCompaction,
-        IsDiskLow = report.IsDiskLow,
-        Secret = report.Secret,
-        Zone = report.Zone,
-        LeaderPriority = report.LeaderPriority,
-        NeedsNoPromotion = report.StaysLearner || report.IsSpare,
-        Spares = report.Spares,
-        Changes = report.Changes,
-        FailedDials = report.Contacts.Where(each => each.DialError.Length > 0).ToArray(),
+        Report = report,
         Findings = [.. report.Findings.Select(Concern.From)],
     };
 }

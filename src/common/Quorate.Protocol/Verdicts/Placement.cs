@@ -8,14 +8,14 @@ internal sealed class Placement(ClusterVerdict cluster)
     /// <summary>A report may still list a spare that has just become a member.</summary>
     public Spare[] Spares =>
     [
-        .. cluster.Members.SelectMany(member => member.Spares).DistinctBy(spare => spare.PeerUrls.FirstOrDefault())
+        .. cluster.Members.SelectMany(member => member.Report.Spares).DistinctBy(spare => spare.PeerUrls.FirstOrDefault())
             .Where(spare => !cluster.Members.Any(member => member.PeerUrls.Intersect(spare.PeerUrls).Any()))
             .OrderBy(spare => spare.Name, StringComparer.Ordinal),
     ];
 
     /// <summary>The latest ones, oldest first.</summary>
-    public AutomaticChange[] Changes =>
-        [.. cluster.Members.SelectMany(member => member.Changes).OrderByDescending(change => change.AgeMs).TakeLast(MaxChanges)];
+    public AutomaticChange[] Changes => [.. cluster.Members.SelectMany(member => member.Report.Changes)
+        .OrderByDescending(change => change.AgeMs).TakeLast(MaxChanges)];
 
     /// <summary>The zones whose loss would cost the quorum; null unless each voter that is up has a zone.</summary>
     public string[]? CriticalZones => cluster.FailureTolerance < 0 || VotersUp.Any(voter => voter.Zone.Length == 0) ? null
@@ -58,9 +58,10 @@ internal sealed class Placement(ClusterVerdict cluster)
                 };
         }
 
-        if (cluster.Members.Where(member => member.LeaderPriority != 0).ToArray() is [_, ..] ranked)
+        if (cluster.Members.Where(member => member.Report.LeaderPriority != 0).ToArray() is [_, ..] ranked)
         {
-            yield return $"Leader priorities: {string.Join(", ", ranked.Select(each => $"{each.Label} {each.LeaderPriority}"))}.";
+            yield return
+                $"Leader priorities: {string.Join(", ", ranked.Select(each => $"{each.Label} {each.Report.LeaderPriority}"))}.";
         }
 
         if (Spares is [_, ..] spares)

@@ -91,7 +91,7 @@ internal static class MemberStatusCommand
             ("Lag", "lag", $"{member.Lag}"),
             ("DBSize", "dbSize", $"{member.DatabaseSize}"),
             ("DBSizeQuota", "dbSizeQuota", $"{member.Quota}"),
-            ("LeaderPriority", "leaderPriority", member.LeaderPriority == 0 ? "" : $"{member.LeaderPriority}"),
+            ("LeaderPriority", "leaderPriority", member.Report.LeaderPriority == 0 ? "" : $"{member.Report.LeaderPriority}"),
         }.Where(number => number.Value.Length > 0);
 
     private static void WriteJson(JsonWriter json, ClusterVerdict verdict, bool isHex) => json.Object(() =>

@@ -71,13 +71,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             return;
         }
 
-        Lineage?[] lineages = await Task.WhenAll(answers.Select(async each =>
-            (await each.AskSenderAsync(transport, cancellation).ConfigureAwait(false)).Lineage)).ConfigureAwait(false);
-        int first = Array.FindIndex(lineages, lineage => lineage is not null);
-        if (first >= 0 && Array.FindIndex(lineages, lineage => Lineage.Differ(lineages[first], lineage)) is >= 0 and int second)
-        {
-            throw TwoLineages($"{answers[first].Endpoint}", lineages[first], $"{answers[second].Endpoint}", lineages[second]);
-        }
+        CheckOneLineage(await Task.WhenAll(answers.Select(async each => ($"{each.Endpoint}",
+            (await each.AskSenderAsync(transport, cancellation).ConfigureAwait(false)).Lineage))).ConfigureAwait(false));
     }
 
     /// <summary>
@@ -116,23 +111,15 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             await Task.WhenAll(voters.Select(voter => AskPeerAsync(voter, cancellation))).ConfigureAwait(false);
         List<(ClusterMember Voter, RemoteCluster Answer)> agreeing = [];
         List<string> faults = [];
-        (ClusterMember Voter, Lineage Lineage)? first = null;
-        for (int index = 0; index < voters.Length; index++)
+        CheckOneLineage([.. voters.Zip(answers).Where(each => each.Second?.ClusterId == listing.ClusterId)
+            .Select(each => (each.First.Label, each.Second!.Lineage))]);
+        foreach ((ClusterMember voter, RemoteCluster? answer) in voters.Zip(answers))
         {
-            ClusterMember voter = voters[index];
-            if (answers[index] is not { } answer || answer.ClusterId != listing.ClusterId)
+            if (answer?.ClusterId != listing.ClusterId)
             {
                 faults.Add($"{voter.Label}: {transport.LastFailureOf(voter.PeerUrls) ?? "no response from this cluster"}");
-                continue;
             }
-
-            if (first is { } seen && Lineage.Differ(seen.Lineage, answer.Lineage))
-            {
-                throw TwoLineages(seen.Voter.Label, seen.Lineage, voter.Label, answer.Lineage);
-            }
-
-            first ??= answer.Lineage is { } lineage ? (voter, lineage) : null;
-            if (Describe(answer.Members) == Describe(listing.Members))
+            else if (Describe(answer.Members) == Describe(listing.Members))
             {
                 agreeing.Add((voter, answer));
             }
@@ -188,9 +175,15 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         }
     }
 
-    private static WaitException TwoLineages(string one, Lineage? ofOne, string other, Lineage? ofOther) =>
-        new("waiting, because there are two clusters with the same id", $"{one} has lineage {ofOne}, and {other} {ofOther}",
-            Lineage.Advice);
+    private static void CheckOneLineage((string Name, Lineage? Lineage)[] members)
+    {
+        (string name, Lineage? first) = Array.Find(members, each => each.Lineage is not null);
+        if (Array.Find(members, each => Lineage.Differ(first, each.Lineage)) is (string other, { } second))
+        {
+            throw new WaitException("waiting, because there are two clusters with the same id",
+                $"{name} has lineage {first}, and {other} {second}", Lineage.Advice);
+        }
+    }
 
     private static WaitException NoQuorum(string cause) =>
         new("waiting for the cluster to have a quorum", cause, "check the network", mayLackQuorum: true);

@@ -3,14 +3,7 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
-using Quorate.Replication.Applying;
-using Quorate.Replication.Loop;
-using Quorate.Replication.Queues;
-using Quorate.Replication.Requests;
-using Quorate.Replication.Spares;
 using Quorate.Replication.Starting;
-using Quorate.Replication.Upkeep;
-using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
@@ -19,8 +12,8 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Running;
 
 /// <summary>
-/// Opens a member's data directory, and creates its parts, each after those that it uses. Between these two steps, the caller can
-/// inspect the data, and refuse the start before anything is sent.
+/// Opens a member's data directory, and creates its parts. Between these two steps, the caller can inspect the data, and
+/// refuse the start before anything is sent.
 /// </summary>
 internal sealed class MemberFactory(MemberOptions given, IPeerTransport transport) : IDisposable
 {
@@ -45,9 +38,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
             Transport = transport,
             IsRestart = start.IsRestart,
         };
-        MemberParts parts = CreateParts(local, start);
-        parts.DivergenceCheck.Recall();
-        Subscribe(parts);
+        var parts = new MemberParts(local, start);
         WalSpace.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
             () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
         _opened = null;
@@ -84,100 +75,5 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
             _log.Warn("the database is damaged; starting again with a check of all of it", ("error", error.Message));
             return await UseAsync(step, cancellation).ConfigureAwait(false);
         }
-    }
-
-    private static MemberParts CreateParts(MemberContext local, Bootstrapped start)
-    {
-        MemberOptions options = local.Options;
-        var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
-        var stores = new ReplicatedState(start.Backend, start.Cluster, options, local.Log, local.Id);
-        RaftNode node = CreateNode(local, start);
-        options.Heap.Register(HeapPart.Log, () => node.LogEntries.Bytes);
-        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
-        var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
-        {
-            Inbox = local.Inbox,
-            Metrics = options.Metrics,
-            DiskCheck = new SlowDiskCheck(local, () => committer.IsDefragmenting),
-        };
-        var applier = new Applier(local, stores, committer, start);
-
-        var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
-        var reads = new ReadBarrier(local, batcher);
-        var proposer = new Proposer(local, ids, new ProposalRules(local, stores), reads, stores);
-
-        var checkpoints = new LeaseCheckpoints(local, stores.Leases, proposer);
-        var progress = new ProgressMonitor(local, writer, applier, committer);
-        var tasks = new TickTasks(local, applier, proposer, reads, checkpoints, progress);
-        var admission = new Admission(local, start, applier);
-        var removal = new Removal(local);
-        var alarm = new NoSpaceAlarm(local, applier, proposer);
-        var members = new MembershipRequests(local, proposer, reads);
-        var owner = new LoopOwner(local, tasks, admission, removal, alarm, new MemoryAlarm(local, stores, proposer));
-        var loop = new MemberLoop(local, node, owner, batcher, writer, applier);
-        return new MemberParts
-        {
-            Local = local,
-            ReplicatedState = stores,
-            Workers = new MemberWorkers(local, loop, writer, applier, committer),
-            LoopOwner = owner,
-            Peers = new PeerConnections(local, admission),
-            Proposer = proposer,
-            Reads = reads,
-            MembershipRequests = members,
-            SpareOffers = new SpareOffers(local, proposer, reads, members),
-            Leadership = new LeadershipTransfer(local),
-            Leases = new LeaseRequests(local, stores.Leases, checkpoints, reads),
-            Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer),
-            Progress = progress,
-            TickTasks = tasks,
-            Admission = admission,
-            Removal = removal,
-            NoSpaceAlarm = alarm,
-            PeerChecks = new PeerChecks(local, admission, lineage => applier.Call(() => start.Lineage.Learn(lineage))),
-            DivergenceCheck = new DivergenceCheck(local, stores, reads),
-        };
-    }
-
-    private static RaftNode CreateNode(MemberContext local, Bootstrapped start)
-    {
-        MemberOptions options = local.Options;
-        var raft = new RaftOptions
-        {
-            Id = local.Id,
-            ElectionTick = options.ElectionTicks,
-            PreVote = options.PreVote,
-            HandsOverWhenStalled = true,
-            WaitsForSlowVotes = true,
-            StopsAtOwnRemoval = true,
-            OmitsRepeatedResponses = true,
-            ConfirmsOwnReads = true,
-            MaxInflightMessages = options.MaxInflightMessages,
-            MaxInflightBytes = (ulong)Math.Max(options.MaxEntryBytes / 4, 1 << 20),
-            Applied = start.Applied,
-            Random = options.Random,
-            Log = local.Log.Raft,
-        };
-        var node = new RaftNode(raft, start.HardState, start.Entries, start.Configuration);
-
-        // Another version may have applied the entries so far, with other effects than they would have now. Without the first
-        // entry, this member sends new members its state instead of its log.
-        node.LogEntries.Compact(Math.Min(start.Applied, 1));
-        return node;
-    }
-
-    /// <summary>Connects the events by which a part reaches one that was created after it.</summary>
-    private static void Subscribe(MemberParts parts)
-    {
-        MemberLifetime lifetime = parts.Local.Lifetime;
-        lifetime.Close = parts.CloseAsync;
-        parts.Local.Disk.Filled += parts.NoSpaceAlarm.CheckDisk;
-        parts.ReplicatedState.Cluster.Changed += parts.Peers.Update;
-        foreach (Worker worker in parts.Workers.All)
-        {
-            worker.Failed = (failed, error) => lifetime.Fail(failed.Name, error);
-        }
-
-        parts.ReplicatedState.Backend.Damaged += error => lifetime.Fail("database", error);
     }
 }

@@ -1,4 +1,8 @@
+using Quorate.Fairness;
+using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Spares;
 using Quorate.Replication.Starting;
@@ -10,48 +14,96 @@ using Quorate.Storage;
 
 namespace Quorate.Replication.Running;
 
-/// <summary>
-/// The parts of a member, as <see cref="MemberFactory"/> has connected them, and the order of start and stop.
-/// </summary>
+/// <summary>The parts of a member, each created after those that it uses, and the order of start and stop.</summary>
 internal sealed class MemberParts
 {
-    public required MemberContext Local { get; init; }
+    public MemberParts(MemberContext local, Bootstrapped start)
+    {
+        MemberOptions options = (Local = local).Options;
+        var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
+        ReplicatedState stores = ReplicatedState = new(start.Backend, start.Cluster, options, local.Log, local.Id);
+        RaftNode node = CreateNode(local, start);
+        options.Heap.Register(HeapPart.Log, () => node.LogEntries.Bytes);
+        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
+        var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
+        {
+            Inbox = local.Inbox,
+            Metrics = options.Metrics,
+            DiskCheck = new SlowDiskCheck(local, () => committer.IsDefragmenting),
+        };
+        var applier = new Applier(local, stores, committer, start);
 
-    public required ReplicatedState ReplicatedState { get; init; }
+        var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
+        Reads = new ReadBarrier(local, batcher);
+        Proposer = new Proposer(local, ids, new ProposalRules(local, stores), Reads, stores);
 
-    public required MemberWorkers Workers { get; init; }
+        var checkpoints = new LeaseCheckpoints(local, stores.Leases, Proposer);
+        Progress = new ProgressMonitor(local, writer, applier, committer);
+        TickTasks = new TickTasks(local, applier, Proposer, Reads, checkpoints, Progress);
+        Admission = new Admission(local, start, applier);
+        Removal = new Removal(local);
+        NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
+        MembershipRequests = new MembershipRequests(local, Proposer, Reads);
+        LoopOwner = new LoopOwner(local, TickTasks, Admission, Removal, NoSpaceAlarm, new MemoryAlarm(local, stores, Proposer));
+        var loop = new MemberLoop(local, node, LoopOwner, batcher, writer, applier);
+        Workers = new MemberWorkers(local, loop, writer, applier, committer);
+        Peers = new PeerConnections(local, Admission);
+        SpareOffers = new SpareOffers(local, Proposer, Reads, MembershipRequests);
+        Leadership = new LeadershipTransfer(local);
+        Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
+        Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer);
+        PeerChecks = new PeerChecks(local, Admission, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
+        DivergenceCheck = new DivergenceCheck(local, stores, Reads);
+        DivergenceCheck.Recall();
 
-    public required LoopOwner LoopOwner { get; init; }
+        // By these events, a part reaches one that was created after it.
+        local.Lifetime.Close = CloseAsync;
+        local.Disk.Filled += NoSpaceAlarm.CheckDisk;
+        stores.Cluster.Changed += Peers.Update;
+        stores.Backend.Damaged += error => local.Lifetime.Fail("database", error);
+        foreach (Worker worker in Workers.All)
+        {
+            worker.Failed = (failed, error) => local.Lifetime.Fail(failed.Name, error);
+        }
+    }
 
-    public required PeerConnections Peers { get; init; }
+    public MemberContext Local { get; }
 
-    public required Proposer Proposer { get; init; }
+    public ReplicatedState ReplicatedState { get; }
 
-    public required ReadBarrier Reads { get; init; }
+    public MemberWorkers Workers { get; }
 
-    public required MembershipRequests MembershipRequests { get; init; }
+    public LoopOwner LoopOwner { get; }
 
-    public required SpareOffers SpareOffers { get; init; }
+    public PeerConnections Peers { get; }
 
-    public required LeadershipTransfer Leadership { get; init; }
+    public Proposer Proposer { get; }
 
-    public required LeaseRequests Leases { get; init; }
+    public ReadBarrier Reads { get; }
 
-    public required DatabaseMaintenance Maintenance { get; init; }
+    public MembershipRequests MembershipRequests { get; }
 
-    public required ProgressMonitor Progress { get; init; }
+    public SpareOffers SpareOffers { get; }
 
-    public required TickTasks TickTasks { get; init; }
+    public LeadershipTransfer Leadership { get; }
 
-    public required Admission Admission { get; init; }
+    public LeaseRequests Leases { get; }
 
-    public required Removal Removal { get; init; }
+    public DatabaseMaintenance Maintenance { get; }
 
-    public required NoSpaceAlarm NoSpaceAlarm { get; init; }
+    public ProgressMonitor Progress { get; }
 
-    public required PeerChecks PeerChecks { get; init; }
+    public TickTasks TickTasks { get; }
 
-    public required DivergenceCheck DivergenceCheck { get; init; }
+    public Admission Admission { get; }
+
+    public Removal Removal { get; }
+
+    public NoSpaceAlarm NoSpaceAlarm { get; }
+
+    public PeerChecks PeerChecks { get; }
+
+    public DivergenceCheck DivergenceCheck { get; }
 
     /// <param name="remotes">Members that peers have reported to a joining member.</param>
     public void Start(IPeerHandler handler, IReadOnlyList<ClusterMember> remotes)
@@ -85,5 +137,32 @@ internal sealed class MemberParts
         await Local.Transport.StopAsync().ConfigureAwait(false);
         await DivergenceCheck.Ended.ConfigureAwait(false);
         ReplicatedState.Backend.Dispose();
+    }
+
+    private static RaftNode CreateNode(MemberContext local, Bootstrapped start)
+    {
+        MemberOptions options = local.Options;
+        var raft = new RaftOptions
+        {
+            Id = local.Id,
+            ElectionTick = options.ElectionTicks,
+            PreVote = options.PreVote,
+            HandsOverWhenStalled = true,
+            WaitsForSlowVotes = true,
+            StopsAtOwnRemoval = true,
+            OmitsRepeatedResponses = true,
+            ConfirmsOwnReads = true,
+            MaxInflightMessages = options.MaxInflightMessages,
+            MaxInflightBytes = (ulong)Math.Max(options.MaxEntryBytes / 4, 1 << 20),
+            Applied = start.Applied,
+            Random = options.Random,
+            Log = local.Log.Raft,
+        };
+        var node = new RaftNode(raft, start.HardState, start.Entries, start.Configuration);
+
+        // Another version may have applied the entries so far, with other effects than they would have now. Without the first
+        // entry, this member sends new members its state instead of its log.
+        node.LogEntries.Compact(Math.Min(start.Applied, 1));
+        return node;
     }
 }

@@ -95,7 +95,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     {
         foreach (TimeSpan timeout in (TimeSpan[])[s_joinTimeout / 4, s_joinTimeout])
         {
-            RemoteCluster[] answers = await AskOthersAsync(timeout, cancellation).ConfigureAwait(false);
+            RemoteCluster[] answers =
+                [.. (await AskEachAsync(timeout, cancellation).ConfigureAwait(false)).OfType<RemoteCluster>()];
             if (answers.Length > 0 && (timeout == s_joinTimeout || answers.Length >= options.InitialCluster.Count / 2
                 || answers.Any(answer => answer.AppliedIndex is null)))
             {
@@ -260,9 +261,6 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             throw new BootstrapException("incompatible with current running cluster");
         }
     }
-
-    private async Task<RemoteCluster[]> AskOthersAsync(TimeSpan timeout, CancellationToken cancellation) =>
-        [.. (await AskEachAsync(timeout, cancellation).ConfigureAwait(false)).OfType<RemoteCluster>()];
 
     private Task<RemoteCluster?[]> AskEachAsync(TimeSpan timeout, CancellationToken cancellation) =>
         Task.WhenAll(_otherUrls.Select(url => transport.AskAsync([url], cancellation, timeout)));

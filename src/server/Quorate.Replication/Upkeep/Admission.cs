@@ -157,10 +157,6 @@ internal sealed class Admission(MemberContext local, Bootstrapped start, Applier
                 }
             }
         }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-        }
         finally
         {
             lock (_gate)

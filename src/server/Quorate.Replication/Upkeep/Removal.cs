@@ -59,10 +59,6 @@ internal sealed class Removal(MemberContext local)
             bool isConfirmed = await IsConfirmedAsync(local.Ending).ConfigureAwait(false);
             await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
         }
-        catch (OperationCanceledException)
-        {
-            // The member is stopping.
-        }
         finally
         {
             Volatile.Write(ref _isChecking, 0);

@@ -3,6 +3,8 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
+using Quorate.Http.Tls;
+using Quorate.Replication;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Diagnostics;
@@ -129,8 +131,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         var supervisor = Supervisor.ForProcess(log);
         var listeners = new HttpListeners(sockets, supervisor, log);
         PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
-        await using PeerSide peers = PeerSide.Begin(listeners, options, tls.Peers, transport, log,
+        await using var peers = new PeerSide(transport,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
+        peers.Begin(listeners, options.PeerListenUrls, new TlsGate(tls.Peers, "peer", checksAddress: true, log));
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
         {
