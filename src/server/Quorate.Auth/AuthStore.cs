@@ -68,6 +68,9 @@ public sealed partial class AuthStore
         Bytes = AuthSize.Of(_view);
     }
 
+    /// <inheritdoc cref="SimpleTokens.Trim"/>
+    internal void TrimTokens() => (_tokens as SimpleTokens)?.Trim();
+
     public AuthEnableResponse Enable()
     {
         AuthView view = View;

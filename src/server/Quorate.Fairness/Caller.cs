@@ -16,6 +16,9 @@ internal sealed class Caller(string user, EndPoint? remote)
         ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
         : remote as IPEndPoint;
 
+    /// <summary>That of the connection; null if no listener has accepted it.</summary>
+    public Footprint? Footprint { get; init; }
+
     /// <summary>The IP address; empty for a Unix socket.</summary>
     public string Host => field ??= EndPoint?.Address.ToString() ?? "";
 
@@ -33,5 +36,5 @@ internal sealed class Caller(string user, EndPoint? remote)
     }
 
     /// <summary>Returns the caller with this name on the same connection.</summary>
-    public Caller As(string name) => name == user ? this : new Caller(name, EndPoint);
+    public Caller As(string name) => name == user ? this : new Caller(name, EndPoint) { Footprint = Footprint };
 }

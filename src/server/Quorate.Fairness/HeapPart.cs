@@ -12,10 +12,10 @@ internal enum HeapPart
     /// <summary>Users and roles. This and the parts before it are the data, which every member must keep.</summary>
     Users,
 
-    /// <summary>Simple tokens. At their limit, a new one replaces an old one.</summary>
+    /// <summary>Simple tokens. Beyond their limit, old ones end.</summary>
     Tokens,
 
-    /// <summary>Client connections, without their calls. At their limit, new ones wait.</summary>
+    /// <summary>Client connections, without their calls. At their limit, new ones wait. Well beyond it, some are closed.</summary>
     Connections,
 
     /// <summary>What watchers take beyond their charge in the <see cref="MemoryBudget"/>, which limits them.</summary>

@@ -10,12 +10,22 @@ namespace Quorate.Fairness;
 /// </remarks>
 /// <param name="heap">Returns the limit of the heap in bytes; null for that of this process.</param>
 /// <param name="memory">The size of a container for which to size the buffers, in bytes; 0 for the actual one.</param>
-internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
+/// <param name="container">Returns the memory of the container or the host in bytes; null for that of this process.</param>
+internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<long>? container = null)
 {
+    /// <summary>Clients may always hold this many bytes, so that a full member can still be reached and emptied.</summary>
+    public const long LeastClientBytes = 8 * MiB;
+
     private const long MiB = 1 << 20;
 
     /// <summary>What an idle member holds, and the collector's own tables.</summary>
     private const long BaseBytes = 12 * MiB;
+
+    /// <summary>What a busy process takes of its container besides data and clients.</summary>
+    private const long ContainerBaseBytes = 48 * MiB;
+
+    /// <summary>How far clients that are already connected may exceed <see cref="ContainerRoom"/>.</summary>
+    private const long ContainerMargin = 16 * MiB;
 
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapPart.Events + 1];
 
@@ -27,15 +37,27 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     /// <summary>The bytes of keys, leases, users and roles.</summary>
     public long DataBytes => SizeBefore(HeapPart.Tokens);
 
-    /// <summary>
-    /// How much data this member can hold. Many connections, streams or tokens lower it, because they cannot give way either.
-    /// A flood of them can take most of the headroom, though not all of it unless the data is near its limit already.
-    /// </summary>
-    public long DataLimit => Math.Max(Heap / 12, Usable
-        - Math.Max(WorkingRoom, SizeBefore(HeapPart.Calls, from: HeapPart.Tokens) + LastingCalls + (WorkingRoom / 2)));
+    /// <summary>How much data this member can hold. Clients do not lower it: they can go elsewhere, and data cannot.</summary>
+    public long DataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
 
-    /// <summary>The <see cref="DataLimit"/> without clients.</summary>
-    public long IdleDataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
+    /// <summary>The bytes of an index that is being loaded. Clients must give way to it before it is complete.</summary>
+    public long LoadingBytes { get; set; }
+
+    /// <summary>The bytes of connections, streams and watchers on the heap.</summary>
+    public long ClientBytes => SizeOf(HeapPart.Connections) + SizeOf(HeapPart.Watchers) + LastingCalls;
+
+    /// <summary>What further clients may take, in bytes. Once it is negative, <see cref="ShedClients"/> is due.</summary>
+    public long ClientRoom => Math.Min(ClientLimit - ClientBytes,
+        NativeBytes() is > 0 and long native ? ContainerRoom + ContainerMargin - native - ClientBytes : long.MaxValue);
+
+    /// <summary>What the data leaves of the container for clients, on the heap and outside it.</summary>
+    public long ContainerRoom => (container?.Invoke() ?? ProcessMemory.Total) - ContainerBaseBytes - DataBytes - LoadingBytes;
+
+    /// <summary>Begins to close connections until the rest fit. It does not block.</summary>
+    public Action ShedClients { get; set; } = () => { };
+
+    /// <summary>Returns the bytes that OpenSSL holds for connections, outside the heap.</summary>
+    public Func<long> NativeBytes { get; set; } = () => 0;
 
     /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
     public Func<long> StreamBytes { get; set; } = () => 0;
@@ -55,14 +77,19 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     /// <summary>What all parts may hold together. The collector needs the rest to work in.</summary>
     private long Usable => (Heap / 20 * 17) - BaseBytes;
 
+    private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapPart.Connections) - LoadingBytes - (WorkingRoom / 2));
+
     /// <summary>What the data leaves for all other parts.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
+    /// <summary>The bytes of long-lived calls, beyond <see cref="HeapPart.Watchers"/>.</summary>
+    public long LastingCalls => StreamBytes() + RestOfWatchers(SizeOf(HeapPart.Watchers));
+
     /// <summary>
-    /// The bytes of long-lived calls, beyond <see cref="HeapPart.Watchers"/>. That part is half of each watcher's size. The other
-    /// half is charged to the budget, and the watcher's route in the hub takes about another quarter.
+    /// Returns what watchers take beyond their bytes in <see cref="HeapPart.Watchers"/>. That part is half of their size. The
+    /// other half is charged to the budget, and their routes in the hub take about another quarter.
     /// </summary>
-    public long LastingCalls => StreamBytes() + (SizeOf(HeapPart.Watchers) / 2 * 3);
+    public static long RestOfWatchers(long bytes) => bytes / 2 * 3;
 
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
     public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;
@@ -79,8 +106,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
     {
         HeapPart.Tokens => Between(2 * MiB, RoomFor(part) / 3, BufferHeap / 8),
 
-        // Streams and watchers that came first cannot give way to connections.
-        HeapPart.Connections => (RoomFor(part) - SizeOf(HeapPart.Watchers) - LastingCalls - (WorkingRoom / 2)) / 9 * 8,
+        // This includes their streams. New ones wait well before any is closed, and they leave a third of the heap for calls.
+        HeapPart.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
         HeapPart.Calls => RoomFor(part) / 3 * 2,
         HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
         HeapPart.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
@@ -90,10 +117,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0)
 
     private static long Between(long least, long share, long most) => Math.Max(least, Math.Min(share, most));
 
-    private long SizeBefore(HeapPart end, HeapPart from = HeapPart.Keys)
+    private long SizeBefore(HeapPart end)
     {
         long size = 0;
-        for (HeapPart part = from; part < end; part++)
+        for (HeapPart part = HeapPart.Keys; part < end; part++)
         {
             size += SizeOf(part);
         }

@@ -24,8 +24,8 @@ internal sealed class MemoryBudget
 
     private readonly Func<long> _limit;
 
-    /// <summary>Returns a limit for new streams that may be lower than <see cref="Limit"/>.</summary>
-    private Func<long> _streamLimit = () => long.MaxValue;
+    /// <summary>Returns the bytes that the heap has left for streams and watchers.</summary>
+    private Func<long> _clientRoom = () => long.MaxValue;
 
     /// <param name="limit">In bytes.</param>
     public MemoryBudget(long limit, TimeProvider time)
@@ -68,7 +68,7 @@ internal sealed class MemoryBudget
     public long CallHeadroom => Limit / 16;
 
     /// <summary>What new streams leave free, so that their caller can still make short calls.</summary>
-    public long StreamHeadroom => (Limit / 8) + Math.Max(0, Limit - _streamLimit());
+    public long StreamHeadroom => Math.Max(Limit / 8, Math.Max(0, Limit - Calls.Used) - _clientRoom());
 
     /// <summary>The size of all reservations in bytes.</summary>
     public long Used => Calls.Used + Queues.Used;
@@ -91,7 +91,7 @@ internal sealed class MemoryBudget
         var budget = new MemoryBudget(() => Math.Min(Math.Max(Share(), heap.LastingCalls + (4 * maxRequest)),
             Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System)
         {
-            _streamLimit = Share,
+            _clientRoom = () => heap.ClientRoom,
         };
         heap.Register(HeapPart.Calls, () => budget.Used);
         return budget;

@@ -17,13 +17,13 @@ internal static class StoreLoader
     {
         using StoredIndex? stored = backend.DetachStoredIndex();
         using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
-        long last = stored?.Revision ?? 1, room = heap.DataLimit - heap.DataBytes;
+        long last = stored?.Revision ?? 1, room = Math.Min(heap.DataLimit - heap.DataBytes, heap.ClientRoom);
         BackendView view = backend.AcquireView();
         try
         {
             view.VisitRows(stored is null ? 0 : last + 1, (main, sub, isTombstone, value) =>
             {
-                if (makeRoom is not null && loader.Size / 4 * 5 >= room)
+                if (makeRoom is not null && loader.Size >= room)
                 {
                     makeRoom();
                     makeRoom = null;
@@ -34,6 +34,7 @@ internal static class StoreLoader
                 RowParts row = RowCodec.Decode(value);
                 (long created, long version, long lease) = isTombstone ? default : (row.Created, row.Version, row.Lease);
                 loader.Add(row.Key, new Revision(main, (int)sub, isTombstone), created, version, lease);
+                heap.LoadingBytes = loader.Size;
                 last = Math.Max(last, main);
                 room -= lease != 0 ? AttachmentSize + row.Key.Length : 0;
                 if (stored is not null)
@@ -43,12 +44,12 @@ internal static class StoreLoader
 
                 return true;
             });
+            return new StoreState(loader.Build()) { Revision = Math.Max(last, compacted), Compacted = compacted };
         }
         finally
         {
+            heap.LoadingBytes = 0;
             view.Release();
         }
-
-        return new StoreState(loader.Build()) { Revision = Math.Max(last, compacted), Compacted = compacted };
     }
 }

@@ -22,7 +22,7 @@ internal sealed class PeerReports
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
         || each.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
 
-    /// <summary>The other voter that can hold the least data, and how many bytes. A silent one counts without clients.</summary>
+    /// <summary>The other voter that can hold the least data, and how many bytes. A silent one keeps its last limit.</summary>
     public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
     /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
@@ -46,16 +46,14 @@ internal sealed class PeerReports
         // An election delays all members.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
-            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id), IdleLimitOf(member.Id)));
+            member => new Entry(told.GetValueOrDefault(member.Id)?.Report, Judge(member.Id), DataLimitOf(member.Id)));
         _smallestVoter = local.Cluster.Voters.Select(voter => Tuple.Create(voter.Id, DataLimitOf(voter.Id)))
             .MinBy(voter => voter.Item2) ?? _smallestVoter;
 
-        long DataLimitOf(ulong id) => ReportOf(id) is { DataLimit: > 0 and long limit } ? limit : IdleLimitOf(id);
-
-        long IdleLimitOf(ulong id) => told.GetValueOrDefault(id) switch
+        long DataLimitOf(ulong id) => told.GetValueOrDefault(id) switch
         {
-            null => _entries.GetValueOrDefault(id)?.IdleLimit ?? long.MaxValue,
-            { Report.IdleDataLimit: > 0 and long limit } => limit,
+            null => _entries.GetValueOrDefault(id)?.DataLimit ?? long.MaxValue,
+            { Report.DataLimit: > 0 and long limit } => limit,
             _ => long.MaxValue,
         };
 
@@ -73,7 +71,7 @@ internal sealed class PeerReports
         };
     }
 
-    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition, long IdleLimit);
+    private sealed record Entry(ContactListResponse? Report, MemberCondition? Condition, long DataLimit);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

@@ -24,26 +24,28 @@ public sealed class HeapPlanTests
     }
 
     [Fact]
-    public void A_flood_of_clients_does_not_stop_writes_but_leaves_less_room_for_data()
+    public void Clients_do_not_lower_the_limit_of_the_data_but_lose_their_room_to_it()
     {
         var plan = new HeapPlan(() => 96 * MiB);
         long limit = plan.DataLimit;
-        Hold(plan, HeapPart.Keys, limit / 2);
 
         Array.ForEach([HeapPart.Tokens, HeapPart.Connections, HeapPart.Calls], part => Hold(plan, part, plan.LimitOf(part)));
+        Assert.Equal((limit, 5), (plan.DataLimit, plan.ClientRoom / MiB));
 
-        Assert.InRange(plan.DataLimit, plan.DataBytes + MiB, limit * 2 / 3);
+        Hold(plan, HeapPart.Keys, 10 * MiB);
+        Assert.Equal(-4, plan.ClientRoom / MiB);
+        plan.LoadingBytes = 10 * MiB;
+        Assert.Equal(-14, plan.ClientRoom / MiB);
     }
 
     [Fact]
-    public void A_burst_of_calls_does_not_lower_the_limit_of_the_data()
+    public void The_memory_of_TLS_counts_against_the_container()
     {
-        var plan = new HeapPlan(() => 96 * MiB);
-        long limit = plan.DataLimit;
+        var plan = new HeapPlan(() => 96 * MiB, container: () => 128 * MiB) { NativeBytes = () => 50 * MiB };
+        Hold(plan, HeapPart.Connections, 30 * MiB);
+        Hold(plan, HeapPart.Keys, 20 * MiB);
 
-        Hold(plan, HeapPart.Calls, 32 * MiB);
-
-        Assert.Equal(limit, plan.DataLimit);
+        Assert.Equal(-4 * MiB, plan.ClientRoom);
     }
 
     [Fact]

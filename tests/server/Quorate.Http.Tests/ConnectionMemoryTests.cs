@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 
 namespace Quorate.Http.Tests;
@@ -60,5 +61,5 @@ public sealed class ConnectionMemoryTests
     }
 
     private static ConnectionMemory In(long mebibytes, bool hasTls = false) =>
-        new(() => ((mebibytes << 20) / 4 * 3, mebibytes << 20)) { HasTls = hasTls };
+        new(new HeapPlan(() => (mebibytes << 20) / 4 * 3, container: () => mebibytes << 20)) { HasTls = hasTls };
 }

@@ -1,4 +1,5 @@
 using System.Runtime.ExceptionServices;
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
@@ -14,7 +15,7 @@ public sealed class StreamCostTests : CallTestBase
     public async Task Streams_beyond_the_limit_of_the_listener_are_refused_until_others_end_and_short_calls_pass()
     {
         List<string> lines = [];
-        ConnectionLimit = new ConnectionLimit("client", new ConnectionMemory(() => (0, 0)), long.MaxValue,
+        ConnectionLimit = new ConnectionLimit("client", new ConnectionMemory(new HeapPlan(() => 0)), long.MaxValue,
             new EtcdLog(LogLevel.Info, (_, message, _) => lines.Add(message)));
         await BeginAsync();
         for (uint stream = 1; stream < 2 * ConnectionMemory.Least; stream += 2)

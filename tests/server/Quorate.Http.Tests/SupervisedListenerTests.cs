@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 using Quorate.Server.Logging;
 
@@ -73,7 +74,7 @@ public sealed class SupervisedListenerTests
     {
         var supervisor = new Supervisor(log: null, _time);
         supervisor.EndWith((_, error) => _failures.Add(error.Message));
-        var limit = new ConnectionLimit("test", new ConnectionMemory(), most: 1,
+        var limit = new ConnectionLimit("test", new ConnectionMemory(new HeapPlan()), most: 1,
             new EtcdLog(LogLevel.Info, (_, message, _) => _lines.Add(message)));
         return new SupervisedListenerFactory(_port, limit, supervisor, _time)
         {

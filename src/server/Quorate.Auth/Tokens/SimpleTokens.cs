@@ -12,7 +12,7 @@ namespace Quorate.Auth.Tokens;
 /// <remarks>
 /// Logins are replicated, so a client that logs in for each call could fill the memory of all members at once. At the limit, a
 /// new token therefore replaces an old one of the user who has the most. No login is refused, and the client of the old token
-/// logs in again, as after its expiry. Any thread may resolve tokens, but only the applier adds and forgets them.
+/// logs in again, as after its expiry. It is thread-safe, and resolving a token takes no lock.
 /// </remarks>
 /// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
 internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokens
@@ -23,6 +23,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     private const string Letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
     private const int PrefixLength = 16;
 
+    /// <summary>The most tokens that one call of <see cref="Trim"/> evicts, which takes a few milliseconds.</summary>
+    private const int MaxTrimmed = 10_000;
+
+    private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<string, Entry> _tokens = new();
 
     /// <summary>The tokens of each user, in the order in which they are considered for eviction.</summary>
@@ -41,12 +45,11 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     public string Assign(string user, string prefix, ulong index, ulong revision)
     {
         string token = string.Create(CultureInfo.InvariantCulture, $"{prefix}.{index}");
+        using Lock.Scope changing = _gate.EnterScope();
         Sweep();
         Queue<Entry> own = CollectionsMarshal.GetValueRefOrAddDefault(_byUser, user, out _) ??= [];
         _longest = own.Count >= _longest.Count ? own : _longest;
-
-        // The limit falls as the data grows. Evicting two for one lets the tokens follow it.
-        for (int evicted = 0; evicted < 2 && (long)_count * TokenSize >= maxBytes?.Invoke(); evicted++)
+        if ((long)_count * TokenSize >= maxBytes?.Invoke())
         {
             Evict(_longest);
         }
@@ -84,6 +87,23 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
             : 0;
     }
 
+    /// <summary>Evicts tokens after their limit has fallen, each from the user who then has the most.</summary>
+    public void Trim()
+    {
+        if (_count - 1 - (maxBytes?.Invoke() / TokenSize) is not (> 0 and long excess))
+        {
+            return;
+        }
+
+        using Lock.Scope changing = _gate.EnterScope();
+        var users = new PriorityQueue<Queue<Entry>, int>(_byUser.Values.Select(queue => (queue, -queue.Count)));
+        for (long left = Math.Min(excess, MaxTrimmed); left > 0 && users.TryDequeue(out Queue<Entry>? most, out _); left--)
+        {
+            Evict(most);
+            users.Enqueue(most, -most.Count);
+        }
+    }
+
     public void Forget(string user) => RemoveWhere(entry => entry.User == user);
 
     public void ForgetAll() => RemoveWhere(_ => true);
@@ -117,6 +137,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
     private void RemoveWhere(Predicate<Entry> isGone)
     {
+        using Lock.Scope changing = _gate.EnterScope();
         _longest = [];
         foreach ((string user, Queue<Entry> queue) in _byUser)
         {

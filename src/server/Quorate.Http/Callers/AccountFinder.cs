@@ -39,12 +39,13 @@ internal sealed class AccountFinder(Accounts accounts)
     /// <summary>Called once for each connection.</summary>
     /// <param name="certificate">The client's certificate; null if it has none.</param>
     /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
-    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null)
+    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null,
+        Footprint? footprint = null)
     {
         Account? certified = certificate is null
             ? null
             : accounts.Of(UserOfCertificate(certificate) ?? $"certificate {certificate.Thumbprint}");
-        var caller = new Caller(certificate is null ? "" : NameOfCertificate(certificate), remote);
+        var caller = new Caller(certificate is null ? "" : NameOfCertificate(certificate), remote) { Footprint = footprint };
         return new ConnectionAccounts(this, certified, countWaiting, caller);
     }
 
@@ -61,7 +62,8 @@ internal sealed class AccountFinder(Accounts accounts)
     }
 
     private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
-        http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null);
+        http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null,
+        http.Features.Get<Footprint>());
 
     private ConnectionAccounts Track(ConnectionAccounts connection, IConnectionCompleteFeature? end)
     {

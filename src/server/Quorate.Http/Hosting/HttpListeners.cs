@@ -43,7 +43,13 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(log);
 
     /// <summary>Counts the client connections in the plan of a member.</summary>
-    public void Join(HeapPlan plan) => ClientLimit.Memory.Join(plan, () => ClientLimit.Open);
+    public void Join(HeapPlan plan)
+    {
+        var shedder = new ConnectionShedder(() => plan.ClientRoom, log);
+        ClientLimit.Memory.Join(plan, () => ClientLimit.Open);
+        ClientLimit.Shedder = shedder;
+        plan.ShedClients = () => supervisor.Observe("connection", Task.Run(shedder.Shed));
+    }
 
     public void RegisterMetrics(MetricRegistry registry)
     {

@@ -39,11 +39,11 @@ internal sealed class Http2Connection
         Context = context;
         Server = server;
         Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
-            context.RemoteEndPoint);
+            context.RemoteEndPoint, context.Features.Get<Footprint>());
         _keepAlive = new KeepAliveTimer(server.Limits);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
-        _streams = new StreamTable(server, _writer, context.Features.Get<ConnectionLimit>());
+        _streams = new StreamTable(server, _writer, context.Features.Get<ConnectionLimit>(), Accounts.Caller.Footprint);
         _delivery = new DeliveryTracker(_writer);
         _scheduler = new ResponseScheduler(_writer, _streams, _delivery, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);

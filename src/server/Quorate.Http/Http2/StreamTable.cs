@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
@@ -7,7 +8,7 @@ namespace Quorate.Http.Http2;
 /// lock.
 /// </summary>
 /// <param name="limit">Null if the listener has none.</param>
-internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit)
+internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit, Footprint? footprint)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];
 
@@ -24,7 +25,12 @@ internal sealed class StreamTable(Http2Server server, FrameBuffer writer, Connec
     public void Add(Http2Stream stream) => _open.Add(stream.Id, stream);
 
     /// <summary>Counts a new stream against the listener's limit until it closes. This needs no lock.</summary>
-    public bool TryCount(Http2Stream stream) => stream.IsCounted = limit?.TryAddStream(server.StreamSize) ?? true;
+    public bool TryCount(Http2Stream stream)
+    {
+        stream.IsCounted = limit?.TryAddStream(server.StreamSize) ?? true;
+        footprint?.Add(stream.IsCounted ? server.StreamSize : 0);
+        return stream.IsCounted;
+    }
 
     /// <summary>Returns a stream; null if it is not open.</summary>
     public Http2Stream? Find(uint id) => _open.GetValueOrDefault(id);
@@ -75,6 +81,7 @@ internal sealed class StreamTable(Http2Server server, FrameBuffer writer, Connec
         if (_open.Remove(stream.Id) && stream.IsCounted)
         {
             limit?.Memory.RemoveStream(server.StreamSize);
+            footprint?.Add(-server.StreamSize);
         }
 
         if (stream.Pending is { } pending)

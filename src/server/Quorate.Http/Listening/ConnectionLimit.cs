@@ -38,15 +38,19 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
 
     public ConnectionMemory Memory => memory;
 
+    /// <summary>Null if no data competes with these connections.</summary>
+    public ConnectionShedder? Shedder { get; set; }
+
     public static ConnectionLimit ForClients(EtcdLog log)
     {
         double files = ProcessMetrics.FileLimit();
-        return new("client", new ConnectionMemory(), files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1), log);
+        long most = files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1);
+        return new("client", new ConnectionMemory(new HeapPlan()), most, log);
     }
 
     /// <summary>Peers and monitoring must get connections while clients are at their limit.</summary>
     public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
-        new(kind, new ConnectionMemory { HasTls = hasTls }, long.MaxValue, log);
+        new(kind, new ConnectionMemory(new HeapPlan()) { HasTls = hasTls }, long.MaxValue, log);
 
     /// <summary>Waits until another connection is allowed.</summary>
     public async Task WaitForRoomAsync(CancellationToken cancellation)
@@ -68,6 +72,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     public void LeaveWhenClosed(ConnectionContext connection)
     {
         connection.Features.Set(this);
+        Shedder?.Track(connection, memory.HeapOfOne);
         connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
     }
 
@@ -84,8 +89,8 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     }
 
     /// <summary>
-    /// Keys and calls share the heap, so it can run short below the limit. That slows a surge down, but locks nobody out: the
-    /// heap may only be full of garbage, or hold that many keys for good.
+    /// No plan counts a proxy's caches, a hosting program, or the first calls of each connection, so the heap can run short
+    /// below the limit. That slows a surge down, but locks nobody out: the heap may only be full of garbage.
     /// </summary>
     private async Task PaceAsync(CancellationToken cancellation)
     {

@@ -6,44 +6,34 @@ namespace Quorate.Http.Listening;
 /// Estimates how many connections fit into memory beside their streams and TLS handshakes. The memory budget cannot do that,
 /// because it lets each connection have a few calls for free. It is thread-safe.
 /// </summary>
-/// <param name="limits">Returns the limit of the managed heap, and the memory of the container or the host, in bytes.</param>
-internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
+/// <param name="plan">An empty plan, which applies unless the connections join that of a member.</param>
+internal sealed class ConnectionMemory(HeapPlan plan)
 {
     /// <summary>This many connections always fit, and streams leave room for as many new ones.</summary>
     public const int Least = 256;
 
     // In bytes, as measured. Most memory of TLS is OpenSSL's, which is not on the heap.
-    private const long BaseHeap = 12 << 20;
-    private const long BaseTotal = 48 << 20;
     private const long PlainHeap = 8 << 10;
     private const long TlsHeap = 14 << 10;
     private const long TlsTotal = 36 << 10;
     private const long HandshakeExtra = 40 << 10;
     private const long Http1Extra = 11 << 10;
 
-    private HeapPlan? _plan;
+    private HeapPlan _plan = plan;
     private long _streams;
     private long _native;
     private long _handshakes;
     private long _http1;
 
-    public ConnectionMemory()
-        : this(() => (ProcessMemory.Heap, ProcessMemory.Total))
-    {
-    }
-
     public bool HasTls { get; set; }
 
     /// <summary>The number of connections that fit now, including the open ones.</summary>
-    public long Capacity => Math.Max(Least, Math.Min(CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)),
-        (_plan?.LimitOf(HeapPart.Connections) / HeapOfOne) ?? long.MaxValue));
+    public long Capacity => Math.Max(Least, CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)));
 
-    private long HeapOfOne => HasTls ? TlsHeap : PlainHeap;
+    public long HeapOfOne => HasTls ? TlsHeap : PlainHeap;
 
-    private long Data => _plan?.DataBytes ?? 0;
-
-    /// <summary>Connections and streams get two thirds of the heap that the data leaves free.</summary>
-    private long Room => (limits().Heap - BaseHeap - Data) / 3 * 2;
+    /// <summary>Watchers do not lower it, or one client that leaks them would lock all others out. It is shed instead.</summary>
+    private long Room => _plan.LimitOf(HeapPart.Connections);
 
     /// <summary>Reports to the plan of a member, and keeps within it from now on.</summary>
     /// <param name="open">Returns the number of connections.</param>
@@ -51,6 +41,7 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     {
         plan.Register(HeapPart.Connections, () => (open() * HeapOfOne) + (_http1 * Http1Extra));
         plan.StreamBytes = () => Volatile.Read(ref _streams);
+        plan.NativeBytes = () => HasTls ? (open() * (TlsTotal - TlsHeap)) + Volatile.Read(ref _native) : 0;
         _plan = plan;
     }
 
@@ -76,13 +67,17 @@ internal sealed class ConnectionMemory(Func<(long Heap, long Total)> limits)
     public void AddHandshakes(int count) => Interlocked.Add(ref _handshakes, count);
 
     /// <summary>Counts connections that Kestrel serves, each with the one call or watch that it can have.</summary>
-    public void AddHttp1(int count) => Interlocked.Add(ref _http1, count);
+    public void AddHttp1(int count, Footprint? footprint = null)
+    {
+        Interlocked.Add(ref _http1, count);
+        footprint?.Add(count * Http1Extra);
+    }
 
     private long CapacityBeside(long streams, long handshakes)
     {
         long heap = streams + (Volatile.Read(ref _http1) * Http1Extra);
-        long total = Data + heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
-        return HasTls ? Math.Min((Room - heap) / TlsHeap, (limits().Total - BaseTotal - total) / TlsTotal)
+        long total = heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
+        return HasTls ? Math.Min((Room - heap) / TlsHeap, (_plan.ContainerRoom - total) / TlsTotal)
             : (Room - heap) / PlainHeap;
     }
 }

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
+using Quorate.Fairness;
 
 namespace Quorate.Http.Listening;
 
@@ -30,7 +31,8 @@ internal sealed class HalfClose
         connection.Features.Set(state);
         connection.ConnectionClosed = state._disconnected.Token;
         ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
-        memory?.AddHttp1(1);
+        Footprint? footprint = connection.Features.Get<Footprint>();
+        memory?.AddHttp1(1, footprint);
         try
         {
             using CancellationTokenRegistration ending = state._inputEnded.Register(state.Linger);
@@ -39,7 +41,7 @@ internal sealed class HalfClose
         finally
         {
             state._countedIn?.Leave();
-            memory?.AddHttp1(-1);
+            memory?.AddHttp1(-1, footprint);
         }
     }
 

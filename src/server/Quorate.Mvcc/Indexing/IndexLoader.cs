@@ -12,7 +12,6 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
 {
     private IKeyReader _earlier = (IKeyReader?)stored ?? new LoadedKeys([], []);
     private RowSorter _rows = new();
-    private long _mergedBytes;
 
     /// <summary>The revision of the last compaction, finished or not. The index gets only what that keeps.</summary>
     public long Compacted { get; init; } = -1;
@@ -25,15 +24,14 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
     /// <summary>Receives the leases of keys, or 0 for none. The last call for a key counts; without one, it has none.</summary>
     public Action<ReadOnlySpan<byte>, long>? SetLease { get; init; }
 
-    /// <summary>The bytes that all rows so far have taken for sorting. The index needs at most a quarter more.</summary>
-    public long Size => _mergedBytes + _rows.Size;
+    /// <summary>The bytes of the index so far. Unmerged rows will take at most a quarter more than they do now.</summary>
+    public long Size => ((_earlier as LoadedKeys)?.Bytes ?? 0) + (_rows.Size / 4 * 5);
 
     /// <summary>Adds a row. Rows must be added in the order of their revisions.</summary>
     public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version, long lease = 0)
     {
         if (_rows.Size >= MaxBytes)
         {
-            _mergedBytes += _rows.Size;
             _earlier = Merge();
             _rows.Dispose();
             _rows = new RowSorter();

@@ -10,6 +10,9 @@ internal sealed class LoadedKeys(Queue<PackedRun> runs, Queue<KeyHistory> histor
 
     public ReadOnlySpan<byte> Key => _key.AsSpan(0, _current.KeyLength);
 
+    /// <summary>The memory of the keys before any is read.</summary>
+    public long Bytes { get; } = runs.Sum(run => (long)run.Size) + histories.Sum(history => (long)history.Size);
+
     public bool MoveNext()
     {
         if (runs.TryPeek(out PackedRun? run) && _nextInRun == run.Count)

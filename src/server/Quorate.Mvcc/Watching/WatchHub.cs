@@ -195,9 +195,7 @@ public sealed class WatchHub
         lock (_lock)
         {
             (watcher.Group, watcher.IsExact) = (_groups.Join(route, feed), isExact);
-            Interlocked.Increment(ref _watchers);
-            _watcherBytes += WatchFeed.BytesOf(watcher);
-            watcher.Counter?.Add(1);
+            Count(watcher, 1);
         }
     }
 
@@ -205,9 +203,7 @@ public sealed class WatchHub
     {
         lock (_lock)
         {
-            Interlocked.Decrement(ref _watchers);
-            _watcherBytes -= WatchFeed.BytesOf(watcher);
-            watcher.Counter?.Add(-1);
+            Count(watcher, -1);
             _groups.Leave(Route.Of(watcher.Range, out _), watcher.Group);
         }
     }
@@ -229,6 +225,15 @@ public sealed class WatchHub
         {
             feed.Run();
         }
+    }
+
+    private void Count(Watcher watcher, int change)
+    {
+        long bytes = change * WatchFeed.BytesOf(watcher);
+        Interlocked.Add(ref _watchers, change);
+        _watcherBytes += bytes;
+        watcher.Stream.Footprint?.Add(bytes + HeapPlan.RestOfWatchers(bytes));
+        watcher.Counter?.Add(change);
     }
 
     private WatchFeed[] Feeds()

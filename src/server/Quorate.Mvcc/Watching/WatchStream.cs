@@ -38,6 +38,9 @@ public sealed class WatchStream : IDisposable
     /// <summary>Counts the watches that are created from now on, until they end.</summary>
     internal WatchCounter? Counter { get; set; }
 
+    /// <summary>That of the stream's connection. It must be set before the first watch.</summary>
+    internal Footprint? Footprint { get; set; }
+
     /// <summary>
     /// Whether a compaction also cancels a watch that has yet to read exactly the compacted revision. Old releases of etcd drop
     /// the deletions of that revision (spec 05 §8), so their snapshots lack them.

@@ -35,7 +35,6 @@ internal static class LocalVerdict
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
         DataBytes = local.Options.Heap.DataBytes,
         DataLimit = local.Options.Heap.DataLimit,
-        IdleDataLimit = local.Options.Heap.IdleDataLimit,
         IsStarting = !local.IsReady,
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,

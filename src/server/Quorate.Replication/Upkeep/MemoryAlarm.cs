@@ -8,7 +8,8 @@ namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Warns while the data nears the memory limit of a voter, and keeps a NOSPACE alarm raised from the moment it reaches it. The
-/// alarm also stops the writes that wait in queues, and those that arrive at etcd or an earlier release.
+/// alarm also stops the writes that wait in queues, and those that arrive at etcd or an earlier release. Until then, tokens
+/// and clients give way to the data.
 /// </summary>
 /// <remarks>
 /// Each voter compares its own data with the limits of all voters, so one that lags or is down is protected too. If an alarm is
@@ -22,9 +23,6 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     /// <summary>The alarm ends below this share of the limit, so that it does not come and go with each write.</summary>
     private const double ClearShare = 0.95;
 
-    private const string ClientsRemedy = "Its connections and watchers leave less memory than usual: look for a leak with "
-        + "`etcdctl top --by=holder`, or give the members more memory";
-
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);
 
     private readonly HeapPlan _heap = local.Options.Heap;
@@ -32,10 +30,12 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     private Task _changing = Task.CompletedTask;
     private long _lastAsked = local.Options.Time.GetTimestamp();
     private bool _hasWarned;
+    private bool _isCrowded;
 
     /// <summary>Called on the member loop at every tick.</summary>
     public void Tick()
     {
+        MakeRoomForData();
         (ulong smallest, _heap.PeerLimit) = local.PeerReports.SmallestVoter;
         double fullness = _heap.Fullness;
         if (fullness >= WarningShare || _hasWarned)
@@ -63,16 +63,32 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
         }
     }
 
+    private void MakeRoomForData()
+    {
+        stores.Auth.TrimTokens();
+        (long held, long room) = (_heap.ClientBytes, _heap.ClientRoom);
+        if (room < 0)
+        {
+            _heap.ShedClients();
+        }
+
+        if (_isCrowded != (held > WarningShare * (_isCrowded ? ClearShare : 1) * (held + room)))
+        {
+            _isCrowded = !_isCrowded;
+            local.Findings.Report("memory-clients", !_isCrowded ? [] : [new Concern(ConcernKind.Other, local.Id,
+                $"Connections and watchers take most of the memory that the data leaves on {local.Options.Name}. Some are closed "
+                + "when it runs out. Look for a leak with `etcdctl top --by=holder`, shrink the data, or add memory")]);
+        }
+    }
+
     private void Warn(double fullness, ulong member)
     {
         _hasWarned = fullness >= WarningShare * ClearShare;
         string name = local.Cluster.Members.GetValueOrDefault(member)?.Label ?? local.Options.Name;
         string share = stores.Alarms.HasNoMemory && fullness >= ClearShare ? "fill the memory"
             : $"take {fullness * 100:0} % of their memory";
-        long? idle = member == local.Id ? _heap.IdleDataLimit : local.PeerReports.ReportOf(member)?.IdleDataLimit;
-        string remedy = _heap.ClusterLimit < ClearShare * idle ? ClientsRemedy : MemoryQuota.Remedy;
         local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, member,
-            $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {remedy}")]);
+            $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {MemoryQuota.Remedy}")]);
     }
 
     /// <summary>This member's data may be outdated or packed more tightly, so it asks the others.</summary>

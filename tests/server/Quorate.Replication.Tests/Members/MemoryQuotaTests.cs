@@ -67,17 +67,17 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
-    public void Clients_lower_the_limit_of_their_member_only_while_it_runs()
+    public void The_clients_of_a_member_cause_a_warning_and_are_then_shed_while_writes_continue()
     {
-        (VirtualMember busy, _small, _usualHeap) = (_small!, null, 36 << 20);
-        busy.Running.Options.Heap.StreamBytes = () => 12 << 20;
-        _cluster.RunFor(TimeSpan.FromSeconds(5));
-        Fill();
-        Assert.Contains(Concerns, concern => concern.Text.Contains("connections and watchers", StringComparison.Ordinal));
+        (Fairness.HeapPlan busy, _small, _usualHeap) = (_small!.Running.Options.Heap, null, 36 << 20);
+        long streams = 12 << 20;
+        (busy.StreamBytes, busy.ShedClients) = (() => streams, () => streams = 0);
+        _cluster.Until(() => Concerns.Any(each => each.Text.StartsWith("Connections and watchers", StringComparison.Ordinal)));
+        Assert.NotEqual(0, streams);
 
-        busy.Crash();
+        Add(400);
 
-        AssertRecovers();
+        _cluster.Until(() => streams == 0 && !Concerns.Any());
     }
 
     [Fact]

@@ -35,6 +35,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
+        stream.Footprint = (context as ClientCall)?.Caller.Footprint;
         _permissions.Add(stream, services.CertifiedNameOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
