@@ -55,8 +55,20 @@ public sealed partial class Keyspace
         StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
         state.Packer.Fullness = () => Heap.Fullness;
         state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
-        state.Packer.HeldByReaders = () => OldStates.ShareOfIndex(Keys);
+        state.Packer.HeldByReaders = HeldByReaders;
         return state;
+    }
+
+    private double HeldByReaders()
+    {
+        // A hold that nobody needs must not keep a compaction from freeing memory.
+        if (OldStates.BeforeCompaction is { Pages: not null } optional
+            && OldStates.ShareOfIndex(Keys) > Indexing.IndexPacker.SparedShare)
+        {
+            optional.Dispose();
+        }
+
+        return OldStates.ShareOfIndex(Keys);
     }
 
     /// <summary>

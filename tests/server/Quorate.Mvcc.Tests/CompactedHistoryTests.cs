@@ -57,6 +57,25 @@ public sealed class CompactedHistoryTests : IDisposable
         }, TimeSpan.FromMinutes(1)));
     }
 
+    [Theory]
+    [InlineData(1, "old")]
+    [InlineData(2, "")]
+    public void An_event_that_a_compaction_overtakes_keeps_its_previous_value_for_a_moment(int checks, string expected)
+    {
+        _store.Put("a", "old");
+        using WatchStream stream = _store.Watches.Open(_account);
+        stream.Create(new WatchCreateRequest { Key = TestStore.Bytes("a"), PrevKv = true });
+        _store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = TestStore.Bytes("a") });
+        WatchOutput output = Read(stream)[^1];
+
+        _store.Compact(_store.Keyspace.Revision);
+        _store.Backend.Commit();
+        Enumerable.Repeat(OldStates.Interval, checks).ToList().ForEach(_time.Advance);
+
+        using var pairs = new PreviousPairs(_store.Keyspace, output.Revision, output.IsLive);
+        Assert.Equal(expected, Protocol.KeyValues.KeyValue.Parser.ParseFrom(pairs.Of(output.Events[0])).Value.ToStringUtf8());
+    }
+
     [Fact]
     public void A_watcher_that_pauses_for_a_minute_keeps_its_history_within_half_of_the_limit()
     {

@@ -11,6 +11,9 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// <summary>The maximum number of histories that a step takes from the tree.</summary>
     public const int MaxPacked = 1024;
 
+    /// <summary>Above this <see cref="HeldByReaders"/>, runs are copied only if memory is needed.</summary>
+    public const double SparedShare = 1.0 / 3;
+
     /// <summary>The maximum number of histories that a step visits there.</summary>
     private const int MaxSeen = 4096;
 
@@ -60,7 +63,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     public bool MustPause => IsTight && (IsCommittingDeletion() || (Fullness() > Urgent && HeldByReaders() > 1));
 
     /// <summary>Whether further steps would soon end a slow reader, for memory that is not needed yet.</summary>
-    public bool SparesReaders => Fullness() <= Urgent && HeldByReaders() > 1.0 / 3;
+    public bool SparesReaders => Fullness() <= Urgent && HeldByReaders() > SparedShare;
 
     public bool HasManyHistories => index.HistoryCount >= Math.Max(leastHistories, index.Published.Packed.Count / 16);
 

@@ -44,6 +44,17 @@ internal sealed class OldStates(Func<StateView> beginRead)
     /// <summary>The bytes of memory that old states kept after the last check.</summary>
     public long MemorySize { get; private set; }
 
+    /// <summary>The hold for the last compaction; null if there is none. Only the applier sets it.</summary>
+    public StateBeforeCompaction? BeforeCompaction { get; private set; }
+
+    /// <summary>Replaces <see cref="BeforeCompaction"/> with the newest state.</summary>
+    public void KeepBeforeCompaction(Func<bool> isDispatched)
+    {
+        BeforeCompaction?.Dispose();
+        BeforeCompaction = new StateBeforeCompaction(beginRead(), isDispatched) { Holder = "previous values of events" };
+        BeforeCompaction.Register(this);
+    }
+
     /// <summary>Takes over a read transaction.</summary>
     public HeldDatabase Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
     {

@@ -13,11 +13,19 @@ internal sealed class PreviousPairs : IDisposable
     private readonly long _compacted;
 
     /// <param name="firstRevision">The revision of the oldest event.</param>
-    public PreviousPairs(Keyspace keyspace, long firstRevision)
+    /// <param name="isLive">As <see cref="WatchOutput.IsLive"/>. Such events may use the state before a compaction.</param>
+    public PreviousPairs(Keyspace keyspace, long firstRevision, bool isLive = false)
     {
-        StoreReading reading = keyspace.BeginRead();
-        _compacted = reading.Compacted;
-        _read = new OpenRead(keyspace.OldStates, reading.View) { Holder = "watch with previous values" };
+        StateView view = keyspace.BeginRead().View;
+        if (isLive && firstRevision <= view.Compacted
+            && keyspace.OldStates.BeforeCompaction?.Acquire(firstRevision - 1) is { } earlier)
+        {
+            view.Rows.Release();
+            view = earlier;
+        }
+
+        _compacted = view.Compacted;
+        _read = new OpenRead(keyspace.OldStates, view) { Holder = "watch with previous values" };
         _read.Require(new ReadPosition(Math.Max(firstRevision - 1, _compacted)));
         _read.Register(keyspace.OldStates);
     }

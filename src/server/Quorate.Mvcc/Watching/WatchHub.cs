@@ -45,6 +45,7 @@ public sealed class WatchHub
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
     private int _watchers;
+    private int _watchersWithPrevious;
     private long _watcherBytes;
     private volatile bool _isRunning;
 
@@ -231,6 +232,7 @@ public sealed class WatchHub
     {
         long bytes = change * WatchFeed.BytesOf(watcher);
         Interlocked.Add(ref _watchers, change);
+        _watchersWithPrevious += watcher.WithPrevious ? change : 0;
         _watcherBytes += bytes;
         watcher.Stream.Footprint?.Add(bytes + HeapPlan.RestOfWatchers(bytes));
         watcher.Counter?.Add(change);
@@ -252,6 +254,11 @@ public sealed class WatchHub
             if (_isRunning && _watchers > 0)
             {
                 History.Keep(revision);
+            }
+
+            if (_isRunning && _watchersWithPrevious > 0)
+            {
+                _keyspace.OldStates.KeepBeforeCompaction(() => Dispatched >= revision);
             }
         }
     }

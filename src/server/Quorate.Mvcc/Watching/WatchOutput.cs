@@ -28,11 +28,15 @@ public sealed record WatchOutput
     /// <summary>Whether the client accepts a large response in several fragments.</summary>
     public bool MayFragment { get; init; }
 
+    /// <summary>Whether the events are those of one revision, for a watcher that was up to date.</summary>
+    internal bool IsLive { get; init; }
+
     internal static WatchOutput Of(Watcher watcher, long revision, IReadOnlyList<WatchEvent> events) => new()
     {
         WatchId = watcher.Id,
         Revision = revision,
         Events = events,
+        IsLive = watcher.State == WatcherState.Synced,
         WithPrevious = watcher.WithPrevious,
         MayFragment = watcher.MayFragment,
     };

@@ -56,7 +56,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         long start = Stopwatch.GetTimestamp();
         services.Member.Options.Metrics.WatchEvents.Add(output.Events.Count);
         using PreviousPairs? previous = output is { WithPrevious: true, Events: [var first, ..] }
-            ? new PreviousPairs(services.Member.Keyspace, first.Revision)
+            ? new PreviousPairs(services.Member.Keyspace, first.Revision, output.IsLive)
             : null;
         int eventCost = previous is null ? 1 : 4;
         for (WatchFrame? frame = new(services.Member, output, previous); frame is not null; frame = frame.Next())

@@ -1,0 +1,45 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Mvcc.Reading;
+
+/// <summary>
+/// Briefly keeps the state from before a compaction, so that events which it overtakes still get their previous values. Nothing
+/// depends on it: etcd omits those values too (spec 02 §7). It is thread-safe.
+/// </summary>
+/// <param name="isDispatched">Returns whether all compacted events are on their way to the watchers.</param>
+internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatched) : StateHold
+{
+    private StateView _view = view;
+    private bool _wasDispatched;
+
+    public override BoltReadTransaction? Pages => _view.Rows?.Committed;
+
+    public override (KeyIndexView? Index, BackendView View)? Memory => _view.Rows is { } rows ? (_view.Root, rows) : null;
+
+    /// <summary>Returns null unless the state has this revision. The caller must release the rows.</summary>
+    public StateView? Acquire(long revision)
+    {
+        using Lock.Scope step = Enter();
+        return revision >= _view.Compacted && revision <= _view.Revision && _view.Rows?.TryAcquire() == true ? _view : null;
+    }
+
+    /// <summary>Ends the hold one check after the events were dispatched, which gives their senders time to begin.</summary>
+    public override bool Renew(in StateView newest)
+    {
+        if (_wasDispatched)
+        {
+            Dispose();
+        }
+
+        _wasDispatched = isDispatched();
+        return Pages is null;
+    }
+
+    protected override void Release()
+    {
+        _view.Rows.Release();
+        _view = default;
+    }
+}
