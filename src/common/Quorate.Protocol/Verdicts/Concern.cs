@@ -8,6 +8,9 @@ namespace Quorate;
 /// <param name="Command">The command that the text leads to; null if there is none.</param>
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
+    /// <summary>The words by which a <see cref="ConcernKind.MemoryLow"/> says that it is the cause of an alarm.</summary>
+    internal const string FullMemory = "fill the memory";
+
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer
         or ConcernKind.NotCompacted or ConcernKind.DiskLow or ConcernKind.Other or ConcernKind.SettingsDiffer

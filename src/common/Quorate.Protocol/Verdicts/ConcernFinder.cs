@@ -19,16 +19,8 @@ internal static class ConcernFinder
                 $"etcdctl member {VerbFor(member)} {Argument(cluster, member)}")));
         Concern[] memory = [.. cluster.Members.SelectMany(member => member.Findings)
             .Where(each => each.Kind == ConcernKind.MemoryLow).DistinctBy(each => each.MemberId)];
-        string more = memory.Length > 0 ? "add memory, " : "";
-        foreach (string alarm in alarms.Distinct())
-        {
-            found.Add(new Concern(ConcernKind.Alarm, 0, alarm == "NOSPACE"
-                ? $"The NOSPACE alarm blocks writes. Compact and defragment, {more}free disk space, or raise the quota. "
-                    + "If the alarm remains, disarm it"
-                : $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` names, then disarm it",
-                "etcdctl alarm disarm"));
-        }
-
+        bool isMemoryFull = memory.Any(each => each.Text.Contains(Concern.FullMemory, StringComparison.Ordinal));
+        found.AddRange(alarms.Distinct().Select(alarm => OfAlarm(alarm, isMemoryFull)));
         found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct()
             .Where(each => each.Kind is not (ConcernKind.SlowLink or ConcernKind.MemoryLow))
             .Where(each => each.Kind != ConcernKind.PeerUnreachable
@@ -179,4 +171,14 @@ internal static class ConcernFinder
         string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
         return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}";
     }
+
+    private static Concern OfAlarm(string alarm, bool isMemoryFull) => alarm switch
+    {
+        "NOSPACE" when isMemoryFull => new(ConcernKind.Alarm, 0,
+            "The NOSPACE alarm blocks writes, because memory is full. It ends by itself once there is room"),
+        "NOSPACE" => new(ConcernKind.Alarm, 0, "The NOSPACE alarm blocks writes. Compact and defragment, free disk space, or "
+            + "raise the quota. If the alarm remains, disarm it", "etcdctl alarm disarm"),
+        _ => new(ConcernKind.Alarm, 0, $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` "
+            + "names, then disarm it", "etcdctl alarm disarm"),
+    };
 }

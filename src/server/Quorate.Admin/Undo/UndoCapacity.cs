@@ -73,7 +73,7 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
 
         if (status.Errors.Any(error => error.Contains("alarm:NOSPACE", StringComparison.Ordinal)))
         {
-            yield return "The NOSPACE alarm is on. Raise --quota-backend-bytes or free disk space, and disarm the alarm.";
+            yield return "The NOSPACE alarm is on. `etcdctl member status` tells how to end it.";
         }
     }
 

@@ -1,3 +1,4 @@
+using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
@@ -8,14 +9,27 @@ namespace Quorate.Replication.Applying;
 /// Refuses requests that add data which a voter has no memory for. That must happen before they enter the log: all members would
 /// otherwise exit together while they apply them, and again at every start. It is thread-safe.
 /// </summary>
-internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms)
+internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore auth)
 {
+    /// <summary>The beginning of the names of the roles that store the limits of tenants.</summary>
+    public const string LimitMarker = "quorate-limit:";
+
     public const string Remedy = "Delete keys or leases and compact, or give the members more memory";
 
     public const string Advice = $"Keys, revisions, leases and users fill the memory of a member. {Remedy}";
 
-    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request);
+    /// <summary>In bytes: enough for the most limits that a cluster can have, with prefixes of 150 bytes.</summary>
+    private const long RoomForLimits = 2 << 20;
+
+    public bool Refuses(InternalRaftRequest request) =>
+        (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
+
+    private static bool IsLimit(string role) => role.StartsWith(LimitMarker, StringComparison.Ordinal);
 
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
+
+    /// <summary>An operator must be able to stop the tenant that has filled the memory before making room again.</summary>
+    private bool IsLimitThatFits(string role) => IsLimit(role) && auth.View.Roles.Where(each => IsLimit(each.Key))
+        .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthSize.Of) <= RoomForLimits;
 }

@@ -47,7 +47,7 @@ internal sealed class ReplicatedState
             CheckedParts = options.CheckedParts,
         };
         cluster.Changed += (_, after) => Leases.StoresCheckpoints = StoresCheckpoints(after);
-        MemoryQuota = new MemoryQuota(heap, Alarms);
+        MemoryQuota = new MemoryQuota(heap, Alarms, Auth);
         heap.Register(HeapPart.Leases, () => Leases.Bytes);
         heap.Register(HeapPart.Users, () => Auth.Bytes);
         heap.Register(HeapPart.Tokens, () => Auth.TokenBytes);

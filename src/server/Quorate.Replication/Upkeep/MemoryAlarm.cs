@@ -85,7 +85,7 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     {
         _hasWarned = fullness >= WarningShare * ClearShare;
         string name = local.Cluster.Members.GetValueOrDefault(member)?.Label ?? local.Options.Name;
-        string share = stores.Alarms.HasNoMemory && fullness >= ClearShare ? "fill the memory"
+        string share = stores.Alarms.HasNoMemory && fullness >= ClearShare ? Concern.FullMemory
             : $"take {fullness * 100:0} % of their memory";
         local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, member,
             $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {MemoryQuota.Remedy}")]);

@@ -57,6 +57,27 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
+    public void Limits_of_tenants_can_be_set_during_the_refusal_but_cannot_fill_the_heap()
+    {
+        Fill();
+
+        Apply(new() { AuthRoleAdd = new() { Name = "quorate-limit:keys=1:/a".PadRight(200_000) } });
+
+        Assert.Equal(EtcdErrorKind.NoSpace, Assert.Throws<EtcdException>(
+            () => Apply(new() { AuthRoleAdd = new() { Name = "quorate-limit:keys=1:/b".PadRight(200_000) } })).Kind);
+    }
+
+    [Fact]
+    public void The_verdict_advises_only_what_frees_memory()
+    {
+        Fill();
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+
+        Assert.Equal([ConcernKind.Alarm, ConcernKind.MemoryLow], Concerns.Select(concern => concern.Kind));
+        Assert.DoesNotMatch("disk|quota|defragment|disarm", string.Concat(Concerns));
+    }
+
+    [Fact]
     public void More_memory_ends_the_refusal()
     {
         Fill();

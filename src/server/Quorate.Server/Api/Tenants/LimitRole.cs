@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using Quorate.Auth;
+using Quorate.Replication.Applying;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 
 namespace Quorate.Server.Api.Tenants;
@@ -14,7 +15,7 @@ namespace Quorate.Server.Api.Tenants;
 /// <param name="Subject">A prefix of keys or the name of a user, depending on the kind.</param>
 internal sealed record LimitRole(Kind Kind, ByteString Subject, long Max)
 {
-    private const string Marker = "quorate-limit:";
+    private const string Marker = MemoryQuota.LimitMarker;
 
     /// <summary>The names of the kinds, at the index of their numbers.</summary>
     private static readonly string[] s_kinds = ["", "writes-per-second", "watchers", "leases", "bytes", "keys"];
