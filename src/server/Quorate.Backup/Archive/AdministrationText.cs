@@ -17,20 +17,23 @@ internal static class AdministrationText
     private const string Members = "member ";
     private const string Users = "user ";
 
+    /// <summary>A quoted name or key with more characters is abbreviated.</summary>
+    private const int MaxQuoted = 100;
+
     /// <summary>A quoted name has none.</summary>
     private const char Separator = '\t';
 
     public static string Describe(Member member) => $"{Members}{member.ID:x}{Separator}"
-        + $"{(member.Name.Length > 0 ? GoText.Quote(member.Name) : "not started")}, {string.Join(' ', member.PeerURLs)}"
+        + $"{(member.Name.Length > 0 ? Quote(member.Name) : "not started")}, {string.Join(' ', member.PeerURLs)}"
         + (member.IsLearner ? ", a learner" : "");
 
     public static string Describe(bool isEnabled) => $"authentication{Separator}{(isEnabled ? "on" : "off")}";
 
     public static string DescribeUser(string name, IEnumerable<string> roles) =>
-        $"{Users}{GoText.Quote(name)}{Separator}{Join("role", roles.Select(GoText.Quote).Order(StringComparer.Ordinal))}";
+        $"{Users}{Quote(name)}{Separator}{Join("role", roles.Select(Quote).Order(StringComparer.Ordinal))}";
 
     public static string DescribeRole(string name, IEnumerable<Permission> permissions) =>
-        $"role {GoText.Quote(name)}{Separator}{Join("permission", permissions.Select(Describe))}";
+        $"role {Quote(name)}{Separator}{Join("permission", permissions.Select(Describe))}";
 
     public static bool IsMember(string line) => line.StartsWith(Members, StringComparison.Ordinal);
 
@@ -76,17 +79,36 @@ internal static class AdministrationText
         return ByteString.CopyFrom(hash.GetHashAndReset(), 0, sizeof(long));
     }
 
+    private static string Quote(string name) => Quote(Encoding.UTF8.GetBytes(name));
+
+    /// <summary>
+    /// Gives only the beginning and a digest of a long text, so that the lines take less memory than a member needs for the same
+    /// users and roles. A restore takes those from a snapshot, and never from the lines.
+    /// </summary>
+    private static string Quote(ReadOnlySpan<byte> text)
+    {
+        if (text.Length <= MaxQuoted && GoText.Quote(text) is { Length: <= MaxQuoted } whole)
+        {
+            return whole;
+        }
+
+        string start = GoText.Quote(text[..Math.Min(text.Length, MaxQuoted)]);
+        int length = Math.Min(start.Length - 1, MaxQuoted / 2);
+        length -= char.IsLowSurrogate(start[length]) ? 1 : 0;
+        return $"{start[..length]}...\" ({Convert.ToHexStringLower(SHA256.HashData(text), 0, 12)})";
+    }
+
     private static string Join(string kind, IEnumerable<string> items) =>
         string.Join(", ", items) is { Length: > 0 } all ? $"{kind}s: {all}" : $"no {kind}";
 
     private static string Describe(Permission permission)
     {
-        string key = GoText.Quote(permission.Key.Span);
+        string key = Quote(permission.Key.Span);
         string range = permission.RangeEnd.Span switch
         {
             [] => key,
             [0] => $"from {key}",
-            var end => $"{key} to {GoText.Quote(end)}",
+            var end => $"{key} to {Quote(end)}",
         };
         return $"{permission.PermType.ToString().ToLowerInvariant()} {range}";
     }

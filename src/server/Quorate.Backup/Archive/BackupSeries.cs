@@ -109,7 +109,8 @@ internal sealed class BackupSeries
     }
 
     /// <inheritdoc cref="RecordFile.Read"/>
-    public IEnumerable<Record> Read(string name) => RecordFile.Read(Open(name), PathOf(name));
+    public IEnumerable<Record> Read(string name, bool needsAccounts = true) =>
+        RecordFile.Read(Open(name), PathOf(name), needsAccounts);
 
     /// <summary>Reads segments in their order. The records of each must be enumerated once, before the next is taken.</summary>
     public IEnumerable<(Segment Segment, IEnumerable<Record> Records)> Read(IReadOnlyList<Segment> segments)
@@ -141,14 +142,15 @@ internal sealed class BackupSeries
     }
 
     /// <summary>What is known of a snapshot, with the time when it was begun; null if that was lost or is damaged.</summary>
-    public Record? ReadInfo(BaseFile file) => TryRead(file.InfoName, record => record.Base is not null);
+    public Record? ReadInfo(BaseFile file, bool needsAccounts = false) =>
+        TryRead(file.InfoName, record => record.Base is not null, needsAccounts);
 
     /// <summary>The last record of a kind in a file; null if there is none, or the file is missing or damaged.</summary>
-    public Record? TryRead(string name, Func<Record, bool> isWanted)
+    public Record? TryRead(string name, Func<Record, bool> isWanted, bool needsAccounts = false)
     {
         try
         {
-            return Read(name).LastOrDefault(isWanted);
+            return Read(name, needsAccounts).LastOrDefault(isWanted);
         }
         catch (DamagedBackupException)
         {
@@ -166,7 +168,8 @@ internal sealed class BackupSeries
             return ReadOldEnd();
         }
 
-        return Read(last.Name).LastOrDefault() is { Position: { } position } record ? (position, Stamp.Of(record))
+        return Read(last.Name, needsAccounts: false).LastOrDefault() is { Position: { } position } record
+            ? (position, Stamp.Of(record))
             : throw new DamagedBackupException(PathOf(last.Name), "its last record is not a position");
     }
 

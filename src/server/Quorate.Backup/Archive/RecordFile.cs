@@ -9,55 +9,49 @@ namespace Quorate.Backup.Archive;
 /// <summary>Reads and writes files of records (records.proto).</summary>
 internal static class RecordFile
 {
+    /// <summary>In bytes. For a smaller record, an outline is not worth its time.</summary>
+    private const int LargeRecord = 1 << 16;
+
     private static ReadOnlySpan<byte> FirstLine => "quorate backup 1\n"u8;
 
     /// <summary>Adds a record to what <see cref="Write(IBackupStore, string, Stream)"/> takes.</summary>
-    public static void Append(Stream records, Record record)
+    /// <param name="accountRows">Encoded <see cref="Accounts"/>, which a parser merges into those of the record.</param>
+    public static void Append(Stream records, Record record, Stream? accountRows = null)
     {
-        Span<byte> size = stackalloc byte[sizeof(int)];
-        BinaryPrimitives.WriteInt32LittleEndian(size, record.CalculateSize());
-        records.Write(size);
-        record.WriteTo(records);
+        int rows = checked((int)(accountRows?.Length ?? 0));
+        int header = CodedOutputStream.ComputeTagSize(Record.AccountsFieldNumber) + CodedOutputStream.ComputeLengthSize(rows);
+        using var output = new CodedOutputStream(records, leaveOpen: true);
+        output.WriteSFixed32(checked(record.CalculateSize() + (accountRows is null ? 0 : header + rows)));
+        record.WriteTo(output);
+        if (accountRows is not null)
+        {
+            output.WriteTag(Record.AccountsFieldNumber, WireFormat.WireType.LengthDelimited);
+            output.WriteLength(rows);
+            output.Flush();
+            accountRows.Position = 0;
+            accountRows.CopyTo(records);
+        }
     }
 
     /// <summary>Writes a file, and returns when it is durable.</summary>
     public static void Write(IBackupStore store, string name, Stream records)
     {
-        using NewFile file = store.Create(name);
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        file.Write(FirstLine);
-        hash.AppendData(FirstLine);
-        var part = new byte[1 << 16];
         records.Position = 0;
-        while (records.Read(part) is > 0 and int count)
-        {
-            file.Write(part.AsSpan(0, count));
-            hash.AppendData(part, 0, count);
-        }
-
-        file.Write(hash.GetHashAndReset());
-        file.Complete();
+        Write(store, name, records.CopyTo);
     }
 
-    /// <summary>Writes a small file, whose records all have one time.</summary>
-    public static void Write(IBackupStore store, string name, Stamp time, FileHead head, params ReadOnlySpan<Record> others)
-    {
-        using var records = new MemoryStream();
-        foreach (Record record in (Record[])[new Record { Head = head }, .. others])
-        {
-            Append(records, time.Mark(record));
-        }
-
-        Write(store, name, records);
-    }
+    /// <summary>Writes a file whose records all have one time.</summary>
+    public static void Write(IBackupStore store, string name, Stamp time, FileHead head, params Record[] others) =>
+        Write(store, name, file => Array.ForEach([new Record { Head = head }, .. others], each => Append(file, time.Mark(each))));
 
     /// <summary>
     /// Reads all records, one at a time, and disposes the file. The checksum is compared after the last one, so nothing that is
     /// made from them counts before the enumeration has ended.
     /// </summary>
+    /// <param name="needsAccounts">If false, a record may be only its <see cref="RecordOutline"/>.</param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
     /// <exception cref="BackupException">It is intact, but has a kind of record that this version does not know.</exception>
-    public static IEnumerable<Record> Read(Stream file, string path)
+    public static IEnumerable<Record> Read(Stream file, string path, bool needsAccounts = true)
     {
         using var content = new HashedReader(file, path);
         var buffer = new byte[1024];
@@ -70,8 +64,12 @@ internal static class RecordFile
         while (content.ReadAtLeast(buffer.AsSpan(0, sizeof(int)), sizeof(int), throwOnEndOfStream: false) is > 0 and int count)
         {
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
-            Record record = (size >= 0 && Fill(content, ref buffer, size) ? Parse(buffer.AsSpan(0, size)) : null)
-                ?? throw new DamagedBackupException(path, "it contains an invalid record");
+            Record record = size switch
+            {
+                > LargeRecord when !needsAccounts => RecordOutline.Read(content, size) is { } outline ? Parse(outline) : null,
+                >= 0 when Fill(content, ref buffer, size) => Parse(buffer.AsSpan(0, size)),
+                _ => null,
+            } ?? throw new DamagedBackupException(path, "it contains an invalid record");
             hasUnknown |= record.ContentCase == Record.ContentOneofCase.None;
             yield return record;
         }
@@ -80,6 +78,17 @@ internal static class RecordFile
         {
             throw new BackupException($"this version cannot read all of {path}. Use the newer etcdutl that wrote the file");
         }
+    }
+
+    private static void Write(IBackupStore store, string name, Action<Stream> writeRecords)
+    {
+        using NewFile file = store.Create(name);
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        using var content = new HashedWriter(file, hash);
+        content.Write(FirstLine);
+        writeRecords(content);
+        file.Write(hash.GetHashAndReset());
+        file.Complete();
     }
 
     /// <summary>The buffer grows only with what is read, since a damaged length may be huge.</summary>
@@ -116,6 +125,15 @@ internal static class RecordFile
         catch (InvalidProtocolBufferException)
         {
             return null;
+        }
+    }
+
+    private sealed class HashedWriter(NewFile file, IncrementalHash hash) : WriteOnlyStream
+    {
+        public override void Write(ReadOnlySpan<byte> buffer)
+        {
+            file.Write(buffer);
+            hash.AppendData(buffer);
         }
     }
 }

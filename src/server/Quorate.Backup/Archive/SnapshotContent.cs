@@ -8,8 +8,7 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Archive;
 
 /// <summary>What a backup needs to know of a snapshot.</summary>
-/// <param name="Accounts">The rows of users and roles.</param>
-internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyList<AccountRow> Accounts)
+internal sealed record SnapshotContent(long Revision, Sample Sample)
 {
     /// <summary>A sample is taken from no more rows than these.</summary>
     private const int SampledRows = 100_000;
@@ -18,15 +17,23 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
 
     /// <summary>Checks all pages of a database, and reads it.</summary>
     /// <param name="name">What the file is called in errors.</param>
+    /// <param name="accounts">Receives the rows of users and roles, encoded as <see cref="Accounts"/>.</param>
     /// <exception cref="DamagedBackupException">It is not whole.</exception>
-    public static SnapshotContent Read(ScratchFile file, string name)
+    public static SnapshotContent Read(ScratchFile file, string name, Stream? accounts = null)
     {
         try
         {
             var options = new BoltOptions { ReadOnly = true, InitialMapSize = 0 };
             using var database = BoltDatabase.Open(file.Files, file.Path, options);
             using BoltReadTransaction transaction = database.BeginRead();
-            return Read(transaction, name);
+            SnapshotContent content = Read(transaction, name);
+            if (accounts is not null)
+            {
+                CopyAccounts(transaction, accounts);
+                accounts.Flush();
+            }
+
+            return content;
         }
         catch (StorageException error)
         {
@@ -34,7 +41,7 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
         }
     }
 
-    /// <inheritdoc cref="Read(ScratchFile, string)"/>
+    /// <inheritdoc cref="Read(ScratchFile, string, Stream)"/>
     public static SnapshotContent Read(BoltReadTransaction transaction, string name)
     {
         if (BoltCheck.Run(transaction) is [var fault, ..])
@@ -43,7 +50,7 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
         }
 
         long revision = Math.Max(LastRow(transaction), Compacted(transaction));
-        return new SnapshotContent(revision, SampleOf(transaction), AccountsOf(transaction));
+        return new SnapshotContent(revision, SampleOf(transaction));
     }
 
     /// <summary>Copies the database of a base snapshot, and compares its hash.</summary>
@@ -99,15 +106,16 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
         return sample;
     }
 
-    private static List<AccountRow> AccountsOf(BoltReadTransaction transaction)
+    private static void CopyAccounts(BoltReadTransaction transaction, Stream target)
     {
-        var accounts = new List<AccountRow>();
+        using var output = new CodedOutputStream(target, leaveOpen: true);
         foreach (byte[] bucket in AccountBuckets)
         {
             BoltCursor? rows = transaction.Bucket(bucket)?.Cursor();
             for (bool more = rows?.First() ?? false; more; more = rows.Next())
             {
-                accounts.Add(new AccountRow
+                output.WriteTag(Accounts.RowsFieldNumber, WireFormat.WireType.LengthDelimited);
+                output.WriteMessage(new AccountRow
                 {
                     Bucket = ByteString.CopyFrom(bucket),
                     Key = ByteString.CopyFrom(rows!.Key),
@@ -115,7 +123,5 @@ internal sealed record SnapshotContent(long Revision, Sample Sample, IReadOnlyLi
                 });
             }
         }
-
-        return accounts;
     }
 }

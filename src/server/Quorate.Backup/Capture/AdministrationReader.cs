@@ -34,12 +34,16 @@ internal static class AdministrationReader
             read.Lines.Add(AdministrationText.Describe(truth));
         }
 
-        await ReadUsersAsync(source, read, cancellation).ConfigureAwait(false);
-        await ReadRolesAsync(source, read, cancellation).ConfigureAwait(false);
+        // Several readings are in memory at once, so they share the lines that have not changed.
+        HashSet<string> earlier = [.. known?.Lines ?? []];
+        await ReadUsersAsync(source, Add, cancellation).ConfigureAwait(false);
+        await ReadRolesAsync(source, Add, cancellation).ConfigureAwait(false);
         return read;
+
+        void Add(string line) => read.Lines.Add(earlier.TryGetValue(line, out string? same) ? same : line);
     }
 
-    private static async Task ReadUsersAsync(SourceMember source, Administration read, CancellationToken cancellation)
+    private static async Task ReadUsersAsync(SourceMember source, Action<string> add, CancellationToken cancellation)
     {
         AuthUserListResponse users = await CallAsync(source, (auth, options) =>
             auth.UserListAsync(new AuthUserListRequest(), options), cancellation).ConfigureAwait(false);
@@ -47,11 +51,11 @@ internal static class AdministrationReader
         {
             AuthUserGetResponse user = await CallAsync(source, (auth, options) =>
                 auth.UserGetAsync(new AuthUserGetRequest { Name = name }, options), cancellation).ConfigureAwait(false);
-            read.Lines.Add(AdministrationText.DescribeUser(name, user.Roles));
+            add(AdministrationText.DescribeUser(name, user.Roles));
         }
     }
 
-    private static async Task ReadRolesAsync(SourceMember source, Administration read, CancellationToken cancellation)
+    private static async Task ReadRolesAsync(SourceMember source, Action<string> add, CancellationToken cancellation)
     {
         AuthRoleListResponse roles = await CallAsync(source, (auth, options) =>
             auth.RoleListAsync(new AuthRoleListRequest(), options), cancellation).ConfigureAwait(false);
@@ -59,7 +63,7 @@ internal static class AdministrationReader
         {
             AuthRoleGetResponse role = await CallAsync(source, (auth, options) =>
                 auth.RoleGetAsync(new AuthRoleGetRequest { Role = name }, options), cancellation).ConfigureAwait(false);
-            read.Lines.Add(AdministrationText.DescribeRole(name, role.Perm));
+            add(AdministrationText.DescribeRole(name, role.Perm));
         }
     }
 

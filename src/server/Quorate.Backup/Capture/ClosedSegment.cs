@@ -25,7 +25,7 @@ internal sealed record ClosedSegment(Segment Segment, Position End, long Changes
         try
         {
             if (isRetry && StoredNames.TryOpen(store, name) is { } stored
-                && End.Equals(RecordFile.Read(stored, store.PathOf(name)).LastOrDefault()?.Position))
+                && End.Equals(RecordFile.Read(stored, store.PathOf(name), needsAccounts: false).LastOrDefault()?.Position))
             {
                 return;
             }

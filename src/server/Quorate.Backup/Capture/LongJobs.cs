@@ -53,12 +53,12 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
 
         if (IsBaseDue(now) && run.Bases.Allows(now.Steady))
         {
-            Start(run.Bases, (source, _) => DownloadAsync(source, isBase: true));
+            Start(run.Bases, (source, _) => DownloadAsync(source, administration, isBase: true));
         }
         else if (HasBase && administration is not null && run.Accounts.Allows(now.Steady)
             && AdministrationText.AccountsDigest(administration) != writer.Position.AccountsDigest)
         {
-            Start(run.Accounts, (source, _) => DownloadAsync(source, isBase: false));
+            Start(run.Accounts, (source, _) => DownloadAsync(source, administration, isBase: false));
         }
         else if (HasBase && now.Steady >= _hashDue && writer.Revision >= first && writer.Revision != _hashed
             && run.Hashes.Allows(now.Steady))
@@ -83,10 +83,10 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
             _hashDue = now.Steady + HashInterval;
         }
 
-        if (result.Accounts is { } accounts && AdministrationText.AccountsDigest(accounts.Description) is var digest
-            && digest != position.AccountsDigest)
+        if (result.Snapshot is { AccountRows: { } rows, Administration: var description }
+            && AdministrationText.AccountsDigest(description) is var digest && digest != position.AccountsDigest)
         {
-            writer.Add(new Record { Accounts = accounts }, now);
+            writer.Add(new Record { Accounts = new Accounts { Description = description } }, now, rows.Stream);
             position.AccountsDigest = digest;
             if (result.NewBase is null)
             {
@@ -101,6 +101,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
             return true;
         }
 
+        result.Snapshot?.Dispose();
         _job = null;
         return false;
     }
@@ -118,7 +119,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     {
         await _ended.CancelAsync().ConfigureAwait(false);
         await ((Task?)_job ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        (_job is { IsCompletedSuccessfully: true } ? await _job.ConfigureAwait(false) : null)?.NewBase?.Dispose();
+        (_job is { IsCompletedSuccessfully: true } ? await _job.ConfigureAwait(false) : null)?.Snapshot?.Dispose();
         _ended.Dispose();
     }
 
@@ -173,23 +174,17 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         }
     });
 
-    private async Task<Result> DownloadAsync(SourceMember source, bool isBase)
+    private async Task<Result> DownloadAsync(SourceMember source, Administration? known, bool isBase)
     {
         run.Report.Info(isBase ? "taking a base snapshot" : "taking a snapshot to copy the changed users and roles",
             ("endpoint", source.Endpoint));
-        SnapshotDownload snapshot = await SnapshotDownload.RunAsync(source, run.Store, run.Clock, run.Report.ShowSnapshot,
-            _ended.Token).ConfigureAwait(false);
+        SnapshotDownload snapshot = await SnapshotDownload.RunAsync(source, run.Store, run.Clock, known,
+            run.Report.ShowSnapshot, _ended.Token).ConfigureAwait(false);
         long start = series.Start, revision = snapshot.Content.Revision;
-        using SnapshotDownload? needless = isBase && revision >= start ? null : snapshot;
+        using SnapshotDownload? needless = revision >= start ? null : snapshot;
         return revision < start
             ? throw new IOException($"the snapshot has revision {revision}, and the changes begin after {start}")
-            : new Result
-            {
-                NewBase = isBase ? snapshot : null,
-                Accounts = snapshot.HasThoseAccounts
-                    ? new Accounts { Description = snapshot.Administration, Rows = { snapshot.Content.Accounts } }
-                    : null,
-            };
+            : new Result { Snapshot = snapshot, IsBase = isBase };
     }
 
     private async Task<Result> ReadHashAsync(SourceMember source, long revision)
@@ -234,8 +229,10 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     {
         public ClusterHash? Hash { get; init; }
 
-        public Accounts? Accounts { get; init; }
+        public SnapshotDownload? Snapshot { get; init; }
 
-        public SnapshotDownload? NewBase { get; init; }
+        public bool IsBase { get; init; }
+
+        public SnapshotDownload? NewBase => IsBase ? Snapshot : null;
     }
 }

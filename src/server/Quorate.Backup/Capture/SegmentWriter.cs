@@ -89,9 +89,10 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     }
 
     /// <summary>Adds a record of another kind.</summary>
-    public void Add(Record record, Stamp now)
+    /// <param name="accountRows">As for <see cref="RecordFile.Append"/>.</param>
+    public void Add(Record record, Stamp now, Stream? accountRows = null)
     {
-        Append(record, now);
+        Append(record, now, accountRows);
         _wholeLength = IsWhole ? _records.Length : _wholeLength;
     }
 
@@ -154,21 +155,23 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     }
 
     /// <summary>Within a segment, time never goes back and never jumps.</summary>
-    private void Append(Record record, Stamp now)
+    private void Append(Record record, Stamp now, Stream? accountRows = null)
     {
         if (IsEmpty)
         {
             RecordFile.Append(_records, _from.Mark(new Record { Head = new FileHead(head) { After = _after } }));
         }
-        else if (_overflow is null && _records.Length > s_mostInMemory)
+
+        long length = _records.Length + record.CalculateSize() + (accountRows?.Length ?? 0);
+        if (_overflow is null && length > s_mostInMemory)
         {
             // One revision can be of any size, such as the deletion of all keys.
-            _overflow = ScratchFile.Create(store, _records.Length);
+            _overflow = ScratchFile.Create(store, length);
             ((MemoryStream)_records).WriteTo(_overflow.Stream);
             _records = _overflow.Stream;
         }
 
         _last = now with { Wall = WasClockSet(now) ? _last.Wall + now.Steady - _last.Steady : Math.Max(now.Wall, _last.Wall) };
-        RecordFile.Append(_records, _last.Mark(record));
+        RecordFile.Append(_records, _last.Mark(record), accountRows);
     }
 }

@@ -10,17 +10,20 @@ namespace Quorate.Backup.Capture;
 /// <summary>A snapshot of a member in a temporary file, whose hash and pages were found right.</summary>
 /// <param name="Begun">When its first bytes came. It has the state of a moment just before.</param>
 /// <param name="Administration">What the cluster said just before the snapshot.</param>
-/// <param name="HasThoseAccounts">False if users or roles were changed just then, so that the snapshot may have either.</param>
+/// <param name="AccountRows">
+/// The rows of its users and roles. Null if those were changed just then, so that they may not be the described ones.
+/// </param>
 internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, Stamp Begun, Administration Administration,
-    bool HasThoseAccounts) : IDisposable
+    ScratchFile? AccountRows) : IDisposable
 {
+    /// <param name="known">What was last read of users and roles.</param>
     /// <exception cref="IOException">The disk is full or fails, or the snapshot is damaged.</exception>
     /// <exception cref="RpcException">The member was lost.</exception>
     public static async Task<SnapshotDownload> RunAsync(SourceMember source, IBackupStore store, BackupClock clock,
-        ShowProgress progress, CancellationToken cancellation)
+        Administration? known, ShowProgress progress, CancellationToken cancellation)
     {
         string name = $"the snapshot of {source.Endpoint}";
-        Administration before = await AdministrationReader.ReadAsync(source, null, clock, cancellation).ConfigureAwait(false);
+        Administration before = await AdministrationReader.ReadAsync(source, known, clock, cancellation).ConfigureAwait(false);
         using AsyncServerStreamingCall<SnapshotResponse> call =
             await source.OpenSnapshotAsync(cancellation).ConfigureAwait(false);
         IAsyncStreamReader<SnapshotResponse> parts = call.ResponseStream;
@@ -33,6 +36,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
         Administration after = await AdministrationReader.ReadAsync(source, before, clock, cancellation).ConfigureAwait(false);
         long size = parts.Current.Blob.Length + (long)parts.Current.RemainingBytes;
         var file = ScratchFile.Create(store, size);
+        ScratchFile? rows = null;
         try
         {
             do
@@ -43,12 +47,14 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
             while (await parts.MoveNext(cancellation).ConfigureAwait(false));
 
             CheckHash(file.Stream, name, progress, cancellation);
-            return new SnapshotDownload(file, SnapshotContent.Read(file, name), begun, before,
-                AdministrationText.AccountsDigest(before) == AdministrationText.AccountsDigest(after));
+            bool isSame = AdministrationText.AccountsDigest(before) == AdministrationText.AccountsDigest(after);
+            rows = isSame ? ScratchFile.Create(store, 0) : null;
+            return new SnapshotDownload(file, SnapshotContent.Read(file, name, rows?.Stream), begun, before, rows);
         }
         catch
         {
             file.Dispose();
+            rows?.Dispose();
             throw;
         }
     }
@@ -57,7 +63,11 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
     public void CopyTo(NewFile target, ShowProgress progress, CancellationToken cancellation) =>
         Read(File.Stream, File.Stream.Length, "saving the base snapshot", target.Write, progress, cancellation);
 
-    public void Dispose() => File.Dispose();
+    public void Dispose()
+    {
+        File.Dispose();
+        AccountRows?.Dispose();
+    }
 
     private static void CheckHash(FileStream file, string name, ShowProgress progress, CancellationToken cancellation)
     {

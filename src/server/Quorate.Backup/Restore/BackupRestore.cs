@@ -78,7 +78,7 @@ internal static class BackupRestore
             start = BaseChoice.Copy(point, chosen, file, notes, progress);
         }
 
-        var metadata = new MetadataReplay(point, series.ReadInfo(start));
+        var metadata = new MetadataReplay(point, series.ReadInfo(start, needsAccounts: true));
         long? time;
         long lastRow;
 

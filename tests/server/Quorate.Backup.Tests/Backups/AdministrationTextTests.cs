@@ -35,4 +35,18 @@ public sealed class AdministrationTextTests
             StringComparison.Ordinal);
         Assert.Empty(AdministrationText.Compare(before, before));
     }
+
+    [Theory]
+    [InlineData("n")]
+    [InlineData("\u0001")]
+    [InlineData("\U0001F600")]
+    public void Long_names_are_abbreviated_and_still_differ(string letter)
+    {
+        string name = string.Concat(Enumerable.Repeat(letter, 30_000));
+        string line = AdministrationText.DescribeUser(name + 1, [name]);
+
+        Assert.InRange(line.Length, 100, 200);
+        Assert.NotEqual(line, AdministrationText.DescribeUser(name + 2, [name]));
+        Assert.Equal(line, ByteString.CopyFromUtf8(line).ToStringUtf8());
+    }
 }

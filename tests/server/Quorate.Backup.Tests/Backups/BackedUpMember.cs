@@ -188,7 +188,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     private bool HasCopiedAccounts(BackupSeries history, Position end)
     {
         Administration read = history.Segments.Reverse()
-            .Select(segment => history.TryRead(segment.Name, record => record.Administration is not null))
+            .Select(segment => history.TryRead(segment.Name, record => record.Administration is not null, needsAccounts: true))
             .First(record => record is not null)!.Administration;
         bool hasCopied = AdministrationText.AccountsDigest(read) == end.AccountsDigest;
 
