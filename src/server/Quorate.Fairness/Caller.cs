@@ -17,7 +17,7 @@ internal sealed class Caller(string user, EndPoint? remote)
         : remote as IPEndPoint;
 
     /// <summary>That of the connection; null if no listener has accepted it.</summary>
-    public Footprint? Footprint { get; init; }
+    public ClientFootprint? Footprint { get; init; }
 
     /// <summary>The IP address; empty for a Unix socket.</summary>
     public string Host => field ??= EndPoint?.Address.ToString() ?? "";

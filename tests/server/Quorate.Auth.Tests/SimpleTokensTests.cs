@@ -22,6 +22,20 @@ public sealed class SimpleTokensTests
         Assert.Equal(["other", "other", null], new[] { idle, late, first }.Select(token => tokens.Resolve(token, 1)?.User));
     }
 
+    [Fact]
+    public void Tokens_follow_a_falling_limit_without_a_login_at_the_cost_of_those_who_have_most()
+    {
+        int limit = 1000;
+        var tokens = new SimpleTokens(TimeProvider.System, TimeSpan.FromDays(1), () => limit * SimpleTokens.TokenSize);
+        string[] all = [.. ("a" + new string('b', 300) + new string('c', 600))
+            .Select(user => tokens.Assign($"{user}", tokens.NewPrefix(), 1, 1))];
+
+        limit = 4;
+        tokens.Trim();
+
+        Assert.Equal("abbcc", string.Concat(all.Select(token => tokens.Resolve(token, 1)?.User)));
+    }
+
     [Theory]
     [InlineData(3600, 299, true)]
     [InlineData(-3600, 301, false)]

@@ -90,6 +90,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     /// <summary>Evicts tokens after their limit has fallen, each from the user who then has the most.</summary>
     public void Trim()
     {
+        // A login may exceed the limit by a part of a token.
         if (_count - 1 - (maxBytes?.Invoke() / TokenSize) is not (> 0 and long excess))
         {
             return;

@@ -40,7 +40,7 @@ internal sealed class AccountFinder(Accounts accounts)
     /// <param name="certificate">The client's certificate; null if it has none.</param>
     /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
     public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null,
-        Footprint? footprint = null)
+        ClientFootprint? footprint = null)
     {
         Account? certified = certificate is null
             ? null
@@ -63,7 +63,7 @@ internal sealed class AccountFinder(Accounts accounts)
 
     private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
         http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null,
-        http.Features.Get<Footprint>());
+        http.Features.Get<ClientFootprint>());
 
     private ConnectionAccounts Track(ConnectionAccounts connection, IConnectionCompleteFeature? end)
     {

@@ -39,7 +39,7 @@ internal sealed class Http2Connection
         Context = context;
         Server = server;
         Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
-            context.RemoteEndPoint, context.Features.Get<Footprint>());
+            context.RemoteEndPoint, context.Features.Get<ClientFootprint>());
         _keepAlive = new KeepAliveTimer(server.Limits);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);

@@ -8,7 +8,7 @@ namespace Quorate.Http.Http2;
 /// lock.
 /// </summary>
 /// <param name="limit">Null if the listener has none.</param>
-internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit, Footprint? footprint)
+internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit, ClientFootprint? footprint)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];
 

@@ -67,7 +67,7 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     public void AddHandshakes(int count) => Interlocked.Add(ref _handshakes, count);
 
     /// <summary>Counts connections that Kestrel serves, each with the one call or watch that it can have.</summary>
-    public void AddHttp1(int count, Footprint? footprint = null)
+    public void AddHttp1(int count, ClientFootprint? footprint = null)
     {
         Interlocked.Add(ref _http1, count);
         footprint?.Add(count * Http1Extra);

@@ -16,17 +16,17 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
     /// <summary>Each round frees one part in this many more than it must, so that rounds are rare while the data grows.</summary>
     private const int ExtraDivisor = 32;
 
-    private readonly ConcurrentDictionary<ConnectionContext, Footprint> _open = [];
+    private readonly ConcurrentDictionary<ConnectionContext, ClientFootprint> _open = [];
 
     /// <summary>Closed connections free their memory a little later. No others must be closed for it meanwhile.</summary>
-    private readonly List<Footprint> _closing = [];
+    private readonly List<ClientFootprint> _closing = [];
     private readonly Lock _round = new();
 
-    /// <summary>Gives a new connection its <see cref="Footprint"/> as a feature.</summary>
+    /// <summary>Gives a new connection its <see cref="ClientFootprint"/> as a feature.</summary>
     /// <param name="bytes">What it takes without streams.</param>
     public void Track(ConnectionContext connection, long bytes)
     {
-        var footprint = new Footprint();
+        var footprint = new ClientFootprint();
         footprint.Add(bytes);
         connection.Features.Set(footprint);
         _open[connection] = footprint;
@@ -71,7 +71,7 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
         {
             Candidate next = candidates[count++];
             held -= next.Bytes;
-            if (_open.TryRemove(next.Connection, out Footprint? footprint))
+            if (_open.TryRemove(next.Connection, out ClientFootprint? footprint))
             {
                 _closing.Add(footprint);
                 next.Connection.Abort();

@@ -39,7 +39,7 @@ public sealed class WatchStream : IDisposable
     internal WatchCounter? Counter { get; set; }
 
     /// <summary>That of the stream's connection. It must be set before the first watch.</summary>
-    internal Footprint? Footprint { get; set; }
+    internal ClientFootprint? Footprint { get; set; }
 
     /// <summary>
     /// Whether a compaction also cancels a watch that has yet to read exactly the compacted revision. Old releases of etcd drop

@@ -1,7 +1,7 @@
 namespace Quorate.Fairness;
 
 /// <summary>The heap that closing a connection would free: its own, its streams' and its watchers'. It is thread-safe.</summary>
-internal sealed class Footprint
+internal sealed class ClientFootprint
 {
     private long _bytes;
 
