@@ -26,6 +26,9 @@ public sealed partial class WriteAheadLog : IDisposable
     /// </summary>
     private const int MaxAhead = 512 * 1024;
 
+    /// <summary>A batch is written in pieces of about this many bytes, since a full heap has no room for a copy of it.</summary>
+    private const int PieceSize = 256 * 1024;
+
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly byte[] _metadata;
@@ -35,6 +38,9 @@ public sealed partial class WriteAheadLog : IDisposable
 
     /// <summary>The end of what was written to the current segment, zeros included.</summary>
     private long _filled;
+
+    /// <summary>Whether a piece of the current batch is in the file, but not synced.</summary>
+    private bool _hasWrittenPiece;
     private HardState _state;
     private ulong _lastIndex;
     private ulong _secondSegment;
@@ -123,6 +129,11 @@ public sealed partial class WriteAheadLog : IDisposable
             Entry entry = entries[index];
             _buffer.AddEntry(entry);
             _lastIndex = entry.Index;
+            if (_buffer.Written.Length >= PieceSize)
+            {
+                _hasWrittenPiece = true;
+                Flush();
+            }
         }
 
         if (state is { IsEmpty: false } hardState)
@@ -137,6 +148,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Flush();
         SyncCurrent();
+        _hasWrittenPiece = false;
         if (ShouldCut())
         {
             Cut();
@@ -201,7 +213,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// </summary>
     private void BeginBatch()
     {
-        if (_buffer.IsEmpty && !UnsafeNoSync)
+        if (_buffer.IsEmpty && !_hasWrittenPiece && !UnsafeNoSync)
         {
             _buffer.AddChecksum();
         }
@@ -224,7 +236,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// The number of zeros to write after a batch. The first write to a reserved block changes the file's metadata, which the
     /// sync has to write as well, and that doubles its time. With zeros ahead, one sync pays this for many.
     /// </summary>
-    private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || UnsafeNoSync
+    private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || _hasWrittenPiece || UnsafeNoSync
         ? 0
         : (int)Math.Clamp(Limit - _offset - batch, 0, Math.Min(BatchesAhead * batch, MaxAhead));
 

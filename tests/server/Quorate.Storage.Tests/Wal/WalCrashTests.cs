@@ -45,6 +45,30 @@ public sealed class WalCrashTests
     }
 
     [Fact]
+    public void A_large_batch_is_written_in_pieces_of_which_a_crash_leaves_a_prefix()
+    {
+        byte[] data = new byte[100_000];
+        new Random(1).NextBytes(data);
+        Entry[] entries = [.. Enumerable.Range(1, 20).Select(index => new Entry(1, (ulong)index, EntryType.Normal, data))];
+        for (int seed = 0; seed < 24; seed++)
+        {
+            var disk = new SimulatedDisk(seed);
+            Create(disk);
+            (WriteAheadLog log, _) = WriteAheadLog.Open(disk.Mount(), Directory, default);
+            log.Append(null, entries[..3]);
+            log.Sync();
+            Array.ForEach(entries[3..], entry => log.Append(null, [entry]));
+            Assert.InRange(log.Written, 18 * data.Length, 19 * data.Length);
+
+            disk.Crash((CrashLoss)(seed % 4));
+
+            (_, WalContents found) = WriteAheadLog.Open(disk.Mount(), Directory, default);
+            Assert.InRange(found.Entries.Count, 3, 18);
+            Assert.All(found.Entries, entry => Assert.True(entry.Data.Span.SequenceEqual(data)));
+        }
+    }
+
+    [Fact]
     public void Entries_discarded_by_a_received_snapshot_do_not_reappear_after_a_crash()
     {
         var disk = new SimulatedDisk(1);
