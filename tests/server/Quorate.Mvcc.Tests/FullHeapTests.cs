@@ -114,9 +114,31 @@ public sealed class FullHeapTests : IDisposable
 
         Assert.InRange(keys.OldStates.ShareOfIndex(keys.Keys), 0.1, 0.5);
         Assert.Equal(3 * Keys / 100 * 99, _ample.Read("0", ":").Kvs.Count);
+        var skipped = keys.HashKv(_ample.Put(KeyOf(2), "").Header.Revision);
+        _ample.CopyTo("/snapshot");
+        _full.Backend.Commit();
+        _full.Keyspace.Replace(() => _full.Backend.Replace("/snapshot"));
+        Assert.Equal(skipped, _full.Keyspace.HashKv(keys.Revision));
         read.Dispose();
-        _ample.Compact(_ample.Put(KeyOf(1), "").Header.Revision);
+        InBoth(store => store.Compact(store.Put(KeyOf(1), "").Header.Revision));
+        Assert.Equal(keys.CompactionHashes[^1], _full.Keyspace.CompactionHashes[^1]);
+        Assert.Equal(RowsOf(_full), RowsOf(_ample));
         Assert.Equal(keys.KeyCount, keys.CountEntries([], null));
+    }
+
+    [Fact]
+    public void Clients_lose_their_room_to_an_index_while_it_is_loaded()
+    {
+        _ample.Leases.Grant(1, 60);
+        Fill(_ample, Enumerable.Range(0, Keys), lease: 1);
+        _ample.Backend.Commit();
+        var plan = new HeapPlan(() => 96 << 20);
+        long before = plan.ClientRoom, during = before;
+
+        StoreState loaded = StoreLoader.Load(_ample.Backend, -1, plan, (_, _) => during = plan.ClientRoom, makeRoom: null);
+
+        Assert.InRange(before - during, loaded.Index.Bytes, plan.SortingBytes);
+        Assert.Equal(before, plan.ClientRoom);
     }
 
     [Fact]
