@@ -120,7 +120,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
         await stream.ResponseStream.MoveNext();
         await Growth.RepeatAsync(growth.Leases,
-            number => Growth.AllowRepetitionAsync(calls.Leases.LeaseRevokeAsync(new() { ID = 1 + number })));
+            number => Growth.AllowRepetitionAsync(calls.Leases.LeaseRevokeAsync(new() { ID = 1 + number })), Growth.ManyCallers);
         foreach (string name in growth.Names)
         {
             await Growth.AllowRepetitionAsync(calls.Auth.UserDeleteAsync(new() { Name = name }));

@@ -11,6 +11,9 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
 {
     public const string Prefix = "/grown/";
 
+    /// <summary>So many small calls share their syncs and packets, which makes each much cheaper.</summary>
+    public const int ManyCallers = 512;
+
     private const int LongTtl = 36_000;
 
     private readonly List<IDisposable> _clients = [];
@@ -44,19 +47,19 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
 
     public void Dispose() => _clients.ForEach(client => client.Dispose());
 
-    /// <summary>Runs a numbered call many times, 64 at once.</summary>
-    public static Task RepeatAsync(int count, Func<int, Task> call) =>
-        Parallel.ForAsync(0, count, new ParallelOptions { MaxDegreeOfParallelism = 64 }, async (number, _) => await call(number));
+    /// <summary>Runs a numbered call many times, concurrently.</summary>
+    public static Task RepeatAsync(int count, Func<int, Task> call, int callers = 64) => Parallel.ForAsync(0, count,
+        new ParallelOptions { MaxDegreeOfParallelism = callers }, async (number, _) => await call(number));
 
     /// <summary>Ignores that a lease, user or role exists already, or no longer does. A retry may find that.</summary>
     public static async Task AllowRepetitionAsync<T>(AsyncUnaryCall<T> call)
     {
-        try
+        // Throwing would cost more than the call.
+        await ((Task)call.ResponseAsync).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (call.ResponseAsync.Exception?.InnerException
+            is not RpcException { StatusCode: StatusCode.FailedPrecondition or StatusCode.NotFound })
         {
             await call;
-        }
-        catch (RpcException error) when (error.StatusCode is StatusCode.FailedPrecondition or StatusCode.NotFound)
-        {
         }
     }
 
@@ -113,7 +116,7 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
     /// <summary>Every fourth lease expires by itself.</summary>
     private async Task GrantAsync()
     {
-        await UntilRefusedAsync(64, async (calls, number) =>
+        await UntilRefusedAsync(ManyCallers, async (calls, number) =>
             await calls.Leases.LeaseGrantAsync(new() { ID = 1 + number, TTL = number % 4 == 0 ? 20 : LongTtl }));
         Leases = _calls;
     }

@@ -68,7 +68,8 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
             AssertRunning();
             try
             {
-                using Connection connection = await ConnectAsync(host);
+                // A login is lost if its leader has died or a snapshot overtakes it. A retry is quicker than its timeout.
+                using Connection connection = await ConnectAsync(host, seconds: 1 + (int)(waited.Elapsed.TotalSeconds / 4));
                 if (await holds(connection).WaitAsync(Patience))
                 {
                     return;
@@ -83,11 +84,11 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
         }
     }
 
-    public static async Task<Connection> ConnectAsync(Host host)
+    public static async Task<Connection> ConnectAsync(Host host, int seconds = 10)
     {
         using var anonymous = new Connection(host, host.ClientUrl);
         AuthenticateResponse login =
-            await anonymous.Auth.AuthenticateAsync(new() { Name = "root", Password = Password }, deadline: Connection.Within(10));
+            await anonymous.Auth.AuthenticateAsync(new() { Name = "root", Password = Password }, deadline: Connection.Within(seconds));
         return new Connection(host, host.ClientUrl, calls => calls.Intercept(_ => new() { { "token", login.Token } }));
     }
 
