@@ -128,6 +128,7 @@ public sealed class WatchHub
         }
 
         History.Clear();
+        _keyspace.OldStates.BeforeCompaction?.Dispose();
     }
 
     /// <summary>Distributes all changes that are in the queue.</summary>
