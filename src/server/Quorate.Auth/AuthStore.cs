@@ -160,7 +160,7 @@ public sealed partial class AuthStore
         User user = UserOf(view, request.Name);
         _backend.Delete(Buckets.AuthUsers, user.Name.ToByteArray());
         _tokens.Forget(request.Name);
-        Change(view with { Users = view.Users.Where(pair => pair.Key != request.Name).ToDictionary() });
+        Change(view with { Users = Without(view.Users, request.Name) });
         Bytes -= AuthSize.Of(user);
         return new AuthUserDeleteResponse();
     }
@@ -286,7 +286,7 @@ public sealed partial class AuthStore
             }
         }
 
-        Change(view with { Users = users, Roles = view.Roles.Where(pair => pair.Key != request.Role).ToDictionary() });
+        Change(view with { Users = users, Roles = Without(view.Roles, request.Role) });
         Bytes -= AuthSize.Of(role);
         return new AuthRoleDeleteResponse();
     }
@@ -373,6 +373,14 @@ public sealed partial class AuthStore
         string name = ForeignText.Decode(user.Name.Span);
         Bytes += AuthSize.Of(user) - AuthSize.Of(view.Users.GetValueOrDefault(name));
         Change(view with { Users = new Dictionary<string, User>(view.Users) { [name] = user } });
+    }
+
+    /// <summary>A copy keeps the hashes of the names. Filtering would compute them all again for each deletion.</summary>
+    private static Dictionary<string, T> Without<T>(IReadOnlyDictionary<string, T> all, string name)
+    {
+        var rest = new Dictionary<string, T>(all);
+        rest.Remove(name);
+        return rest;
     }
 
     private void PutRole(AuthView view, Role role)
