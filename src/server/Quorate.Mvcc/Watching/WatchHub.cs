@@ -45,6 +45,7 @@ public sealed class WatchHub
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
     private int _watchers;
+    private int _watchersWithPrevious;
     private long _watcherBytes;
     private volatile bool _isRunning;
 
@@ -127,6 +128,7 @@ public sealed class WatchHub
         }
 
         History.Clear();
+        _keyspace.OldStates.BeforeCompaction?.Dispose();
     }
 
     /// <summary>Distributes all changes that are in the queue.</summary>
@@ -195,9 +197,7 @@ public sealed class WatchHub
         lock (_lock)
         {
             (watcher.Group, watcher.IsExact) = (_groups.Join(route, feed), isExact);
-            Interlocked.Increment(ref _watchers);
-            _watcherBytes += WatchFeed.BytesOf(watcher);
-            watcher.Counter?.Add(1);
+            Count(watcher, 1);
         }
     }
 
@@ -205,9 +205,7 @@ public sealed class WatchHub
     {
         lock (_lock)
         {
-            Interlocked.Decrement(ref _watchers);
-            _watcherBytes -= WatchFeed.BytesOf(watcher);
-            watcher.Counter?.Add(-1);
+            Count(watcher, -1);
             _groups.Leave(Route.Of(watcher.Range, out _), watcher.Group);
         }
     }
@@ -231,6 +229,16 @@ public sealed class WatchHub
         }
     }
 
+    private void Count(Watcher watcher, int change)
+    {
+        long bytes = change * WatchFeed.BytesOf(watcher);
+        Interlocked.Add(ref _watchers, change);
+        _watchersWithPrevious += watcher.WithPrevious ? change : 0;
+        _watcherBytes += bytes;
+        watcher.Stream.Footprint?.Add(bytes + HeapPlan.RestOfWatchers(bytes));
+        watcher.Counter?.Add(change);
+    }
+
     private WatchFeed[] Feeds()
     {
         lock (_lock)
@@ -247,6 +255,11 @@ public sealed class WatchHub
             if (_isRunning && _watchers > 0)
             {
                 History.Keep(revision);
+            }
+
+            if (_isRunning && _watchersWithPrevious > 0)
+            {
+                _keyspace.OldStates.KeepBeforeCompaction(() => Dispatched >= revision);
             }
         }
     }
