@@ -15,7 +15,7 @@ internal enum HeapPart
     /// <summary>Simple tokens. Beyond their limit, old ones end.</summary>
     Tokens,
 
-    /// <summary>Client connections, without their calls. At their limit, new ones wait. Well beyond it, some are closed.</summary>
+    /// <summary>Client connections, without their calls. At their limit, new ones wait. Beyond it, some are closed.</summary>
     Connections,
 
     /// <summary>What watchers take beyond their charge in the <see cref="MemoryBudget"/>, which limits them.</summary>

@@ -94,6 +94,15 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
     public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;
 
+    /// <summary>Sheds clients if they no longer fit. It is called at each tick, and between ticks as the data grows.</summary>
+    public void FitClients()
+    {
+        if (ClientRoom < 0)
+        {
+            ShedClients();
+        }
+    }
+
     public long SizeOf(HeapPart part) => _sizes[(int)part]?.Invoke() ?? 0;
 
     /// <summary>Returns the bytes that the earlier parts leave free.</summary>

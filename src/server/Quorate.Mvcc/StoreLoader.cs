@@ -10,6 +10,9 @@ internal static class StoreLoader
     /// <summary>In bytes, besides its key: what a lease takes in a growing dictionary until the lessor gets it.</summary>
     private const int AttachmentSize = 120;
 
+    /// <summary>The plan learns the size of the new index in steps of this many bytes.</summary>
+    private const int ReportStep = 128 * 1024;
+
     /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>
     /// <param name="makeRoom">Called once, before the new index might no longer fit beside the present data.</param>
     public static StoreState Load(Backend backend, long compacted, HeapPlan heap, Action<ReadOnlySpan<byte>, long> setLease,
@@ -29,12 +32,17 @@ internal static class StoreLoader
                     makeRoom = null;
                 }
 
+                if (Math.Abs(loader.Size - heap.LoadingBytes) >= ReportStep)
+                {
+                    heap.LoadingBytes = loader.Size;
+                    heap.FitClients();
+                }
+
                 // "etcdutl snapshot restore --bump-revision" writes a row with an empty key (spec 05 §13.3). Compactions and
                 // hashes treat it like any other row. Clients cannot read it, because every range begins after the empty key.
                 RowParts row = RowCodec.Decode(value);
                 (long created, long version, long lease) = isTombstone ? default : (row.Created, row.Version, row.Lease);
                 loader.Add(row.Key, new Revision(main, (int)sub, isTombstone), created, version, lease);
-                heap.LoadingBytes = loader.Size;
                 last = Math.Max(last, main);
                 room -= lease != 0 ? AttachmentSize + row.Key.Length : 0;
                 if (stored is not null)

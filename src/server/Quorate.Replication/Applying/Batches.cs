@@ -135,6 +135,7 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
         _lastFreeze = _time.GetTimestamp();
         _changes = (0, _lastFreeze);
         committer.Begin(afterwards);
+        _options.Heap.FitClients();
         return true;
     }
 }

@@ -66,12 +66,8 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     private void MakeRoomForData()
     {
         stores.Auth.TrimTokens();
+        _heap.FitClients();
         (long held, long room) = (_heap.ClientBytes, _heap.ClientRoom);
-        if (room < 0)
-        {
-            _heap.ShedClients();
-        }
-
         if (_isCrowded != (held > WarningShare * (_isCrowded ? ClearShare : 1) * (held + room)))
         {
             _isCrowded = !_isCrowded;

@@ -87,8 +87,8 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
     public static async Task<Connection> ConnectAsync(Host host, int seconds = 10)
     {
         using var anonymous = new Connection(host, host.ClientUrl);
-        AuthenticateResponse login =
-            await anonymous.Auth.AuthenticateAsync(new() { Name = "root", Password = Password }, deadline: Connection.Within(seconds));
+        AuthenticateResponse login = await anonymous.Auth.AuthenticateAsync(new() { Name = "root", Password = Password },
+            deadline: Connection.Within(seconds));
         return new Connection(host, host.ClientUrl, calls => calls.Intercept(_ => new() { { "token", login.Token } }));
     }
 
