@@ -61,10 +61,11 @@ public sealed class MemoryQuotaTests
     {
         Fill();
 
-        Apply(new() { AuthRoleAdd = new() { Name = "quorate-limit:keys=1:/a".PadRight(200_000) } });
+        Enumerable.Range(0, 11).ToList().ForEach(SetLimit);
 
-        Assert.Equal(EtcdErrorKind.NoSpace, Assert.Throws<EtcdException>(
-            () => Apply(new() { AuthRoleAdd = new() { Name = "quorate-limit:keys=1:/b".PadRight(200_000) } })).Kind);
+        Assert.Equal(EtcdErrorKind.NoSpace, Assert.Throws<EtcdException>(() => SetLimit(11)).Kind);
+
+        void SetLimit(int keys) => Apply(new() { AuthRoleAdd = new() { Name = $"quorate-limit:keys={keys}:".PadRight(30_000) } });
     }
 
     [Fact]
