@@ -37,10 +37,9 @@ public sealed record MemberOptions
     public bool JoinsExisting { get; init; }
 
     /// <summary>Whether the member has --join, so that it gets its id by itself.</summary>
-    internal bool UsesJoin => JoinUrls.Count > 0;
+    internal bool UsesJoin => JoinChecksum is not null;
 
-    /// <summary>The first URLs of --join, as many as fit into the member's report.</summary>
-    internal IReadOnlyList<string> JoinUrls { get; init => field = [.. value.Take(5)]; } = [];
+    internal uint? JoinChecksum { get; init; }
 
     internal SharedSettings SharedSettings { get; init; }
 

@@ -1,3 +1,4 @@
+using System.Text;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Raft;
@@ -7,6 +8,7 @@ using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 using Member = Quorate.Server.Replication.Member;
 
@@ -23,7 +25,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private readonly MemberOptions _options = options with
     {
-        JoinUrls = settings.Urls,
+        JoinChecksum = Crc32C.Update(0, Encoding.UTF8.GetBytes(string.Join(',', settings.Urls))),
         InitialCluster = [],
         JoinsExisting = false,
         StaysLearner = settings.StaysLearner,

@@ -76,7 +76,7 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
     {
         Removed = view.LowestRemoved,
         ClientUrls = options.ClientUrls,
-        JoinUrls = options.JoinUrls,
+        JoinChecksum = options.JoinChecksum,
     };
 
     private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)

@@ -10,7 +10,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     IReadOnlyList<string> PeerUrls)
 {
     /// <summary>Null if the member does not say, like Go etcd and Quorate before 0.6.0.</summary>
-    public IReadOnlyList<string>? JoinUrls { get; init; }
+    public uint? JoinChecksum { get; init; }
 
     /// <summary>Whether it has served no clients since its start.</summary>
     public bool IsStarting { get; init; }
@@ -37,7 +37,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     public static HostState Of(RemoteCluster told, IReadOnlyList<string> peerUrls) =>
         new(told.ClusterId, told.Lineage, told.Members, peerUrls)
         {
-            JoinUrls = told.Report is { HasJoin: true } ? told.Report.Join.Split(',') : null,
+            JoinChecksum = told.Report is { HasJoin: true } ? told.Report.Join : null,
             Removed = told.Report?.Removed ?? [],
             IsStarting = told.Report is { IsStarting: true },
             HasLeader = told.Report is not { KnowsLeader: false },

@@ -21,9 +21,7 @@ internal readonly record struct Kinship(HostState Own, HostState Other)
         _ => (Own.Lineage?.Ancestors ?? []).Intersect(Other.Lineage?.Ancestors ?? []).Any(),
     };
 
-    /// <summary>One common URL in different lists is no sign, because it may be an address that has changed hands.</summary>
-    public bool? SharesJoin => (Own.JoinUrls, Other.JoinUrls) is ({ } own, { } other)
-        ? own.SequenceEqual(other) || own.Intersect(other).Count() > 1 : null;
+    public bool? SharesJoin => (Own.JoinChecksum, Other.JoinChecksum) is ({ } own, { } other) ? own == other : null;
 
     public bool SharesHost => Own.Lists(Other) || Other.Lists(Own);
 
@@ -31,9 +29,9 @@ internal readonly record struct Kinship(HostState Own, HostState Other)
     public bool IsRelative => (Own.IsRebuilt || Other.IsRebuilt)
         && (SharesAncestry == true || new[] { SharesAncestry, SharesJoin, SharesHost }.Count(sign => sign != false) >= 2);
 
-    /// <summary>If the lineages do not say which is newer, it is the one that has taken a host from the other.</summary>
+    /// <summary>If the ancestors do not say which is newer, it is the only rebuilt one, or the one that took a host.</summary>
     public bool IsDescendant => RecordsDescent != Reversed.RecordsDescent ? RecordsDescent
-        : IsRelative && Other.IsRebuilt && Own.Lists(Other) && !Other.Lists(Own);
+        : IsRelative && Other.IsRebuilt && (!Own.IsRebuilt || (Own.Lists(Other) && !Other.Lists(Own)));
 
     /// <summary>Whether the other one is a forced recovery of this cluster.</summary>
     public bool IsRecovery => IsDescendant && ContinuesLog;
@@ -45,7 +43,8 @@ internal readonly record struct Kinship(HostState Own, HostState Other)
 
     public Kinship Reversed => new(Other, Own);
 
-    private bool ContinuesLog => Own.ClusterId == Other.ClusterId && Other.Lineage?.Replaces(Own.Lineage) == true;
+    private bool ContinuesLog => Own.ClusterId == Other.ClusterId && Other.Lineage?.Replaces(Own.Lineage) == true
+        && !Own.Lineage!.Ancestors.Contains(Other.Lineage.Run);
 
     private bool RecordsDescent => ContinuesLog
         || Own.Members.Select(member => member.Id).Concat(Own.Removed).Intersect(Other.Lineage?.Ancestors ?? []).Any();

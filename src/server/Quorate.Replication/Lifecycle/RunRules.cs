@@ -11,7 +11,7 @@ internal static class RunRules
     {
         // A member that follows a leader learns of its removal from the log, and needs to believe nobody else.
         { IsSameCluster: true } => other.HasRemovedAsker && !own.HasLeader ? Ruling.Retire : Ruling.Run,
-        var kin when !isColdStart => other.Serves && HaveSameClients(kin) && Prevails(kin) ? Ruling.GiveWay : Ruling.Run,
+        var kin when !isColdStart => Prevails(kin) ? Ruling.GiveWay : Ruling.Run,
         var kin when BlocksStart(kin) => HasTakenOver(kin) ? Ruling.GiveWay : Ruling.Refuse,
         _ => Ruling.Run,
     };
@@ -28,7 +28,8 @@ internal static class RunRules
         }
 
         // A cluster of one may be left over from a start without --join, so every cluster competes with it.
-        bool competes = own.IsAlone || other.Lists(own) || (kin.IsRelative && (kin.SharesJoin ?? other.IsRebuilt));
+        bool competes = own.IsAlone || other.Lists(own)
+            || (other.IsRebuilt ? kin.SharesJoin != false : kin is { IsRelative: true, SharesJoin: true });
 
         // A member without a leader is no obstacle to a majority, nor to the recovery that it makes necessary. One that is
         // starting will look at this one before it serves.
@@ -39,18 +40,16 @@ internal static class RunRules
     /// Service managers restart a refused member, which must not take over while its successor reboots. But if two clusters
     /// waited for each other, both would stay down. So only an ancestor waits, and only for a descendant that has served.
     /// </summary>
-    private static bool HasTakenOver(Kinship kin) => kin is { IsDescendant: true, IsRehearsal: false, Other.IsStarting: false }
+    private static bool HasTakenOver(Kinship kin) =>
+        kin is { IsDescendant: true, SharesAncestry: not false, IsRehearsal: false, Other.IsStarting: false }
         && ((kin.SharesJoin ?? kin.SharesHost) || kin is { SharesAncestry: true, SharesHost: true });
 
     /// <summary>
-    /// A cluster that serves stops only on two signs, which a stale address or a staging copy cannot both supply. A lone restore
-    /// needs only the first, because it may not recognize a distant ancestor, and would not restart beside any cluster either.
+    /// A cluster that serves stops only on proof of the same data and the same clients: a stranger lacks the first, and a staging
+    /// copy the second. Both sides compare the same two ranks, so that exactly one of them stops.
     /// </summary>
-    private static bool HaveSameClients(Kinship kin) => kin.SharesJoin == true
-        && (kin.Own is { IsAlone: true, IsRebuilt: true } || (kin.IsRelative && (kin.SharesAncestry == true || kin.SharesHost)));
-
-    /// <summary>Both sides compare the same two ranks, so that exactly one of them stops.</summary>
-    private static bool Prevails(Kinship kin) => RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
+    private static bool Prevails(Kinship kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
+        && RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
 
     /// <summary>
     /// With a recovery, an operator has declared the other members lost. A restore may be a rehearsal until other hosts have

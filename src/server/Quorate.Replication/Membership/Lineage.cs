@@ -24,6 +24,9 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
         + "has that data, replace the other members (`etcdctl member replace`). Otherwise stop all members, and repeat the "
         + "restore on every host, or run `etcdutl recover` on the directory that you want";
 
+    /// <summary>They have to fit into an HTTP header.</summary>
+    public const int MaxAncestors = 12;
+
     public static Lineage Founded { get; } = new(LineageOrigin.Founded, 0, 0);
 
     /// <summary>The lineage of a directory that a tool without lineages has restored.</summary>
@@ -31,7 +34,7 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
 
     /// <summary>
     /// The lowest member ids in the snapshot that was last restored. A snapshot does not name its cluster, but that cluster
-    /// remembers these ids for ever. Empty if there was no restore, or if its tool did not record them.
+    /// remembers these ids for ever. The runs that recoveries have continued follow. Earlier tools recorded neither.
     /// </summary>
     public IReadOnlyList<ulong> Ancestors { get; init; } = [];
 
@@ -55,7 +58,7 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     public static Lineage Recovered(Lineage? former, Random random) =>
         new(LineageOrigin.Recovered, former?.Root ?? 0, (ulong)random.NextInt64(1, long.MaxValue))
         {
-            Ancestors = former?.Ancestors ?? [],
+            Ancestors = former is null ? [] : [.. former.Ancestors.Append(former.Run).Except([0UL]).TakeLast(MaxAncestors)],
         };
 
     /// <summary>Whether two members are known to have different lineages. Null stands for a member without one.</summary>

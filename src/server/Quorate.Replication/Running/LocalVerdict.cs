@@ -43,7 +43,7 @@ internal static class LocalVerdict
         NeedsCompaction = NeedsCompaction(local, stores),
         SchedulingDelayMs = local.State.SchedulingDelayMs,
         Secret = local.Findings.Secret,
-        Join = string.Join(',', local.Options.JoinUrls),
+        Join = local.Options.JoinChecksum ?? 0,
         Removed = { local.Cluster.LowestRemoved },
         Zone = local.Options.Zone,
         LeaderPriority = local.Options.LeaderPriority,

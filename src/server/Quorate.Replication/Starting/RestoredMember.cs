@@ -21,9 +21,6 @@ public static class RestoredMember
     /// <summary>The directory beside "member" in which "etcdutl snapshot restore" works until all files are complete.</summary>
     public const string UnfinishedDirectory = "member.restoring";
 
-    /// <summary>They have to fit into an HTTP header.</summary>
-    private const int MaxAncestors = 9;
-
     /// <summary>
     /// Turns the database in a snapshot directory into that of a member of a new cluster: replaces the old members, and creates a
     /// log that begins with the new ones. It stores the new lineage beside the snapshot directory; members that are restored from
@@ -50,7 +47,7 @@ public static class RestoredMember
             ulong common = MemberIds.OfMember(["http://localhost:2380"], "etcd-cluster");
             IEnumerable<string> former = backend.ReadAll(Buckets.Members).Concat(backend.ReadAll(Buckets.MembersRemoved))
                 .Select(row => Encoding.ASCII.GetString(row.Key));
-            ulong[] ancestors = [.. Lineage.ParseIds(string.Join(' ', former)).Except([common]).Order().Take(MaxAncestors)];
+            ulong[] ancestors = [.. Lineage.ParseIds(string.Join(' ', former)).Except([common]).Order().Take(Lineage.MaxAncestors)];
             tell("Trimming membership information from the backend...", []);
             foreach (byte[] bucket in (byte[][])[Buckets.Members, Buckets.MembersRemoved])
             {

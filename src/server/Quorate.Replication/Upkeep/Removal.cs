@@ -32,14 +32,11 @@ internal sealed class Removal(MemberContext local)
     /// <summary>The member that the cluster lists at this one's peer URL after the removal, if any.</summary>
     private ClusterMember? _successor;
 
-    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
-    private volatile bool _isReplaced;
-
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
-    /// <inheritdoc cref="_isReplaced"/>
-    public bool IsReplaced => _isReplaced;
+    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
+    public bool IsReplaced { get; private set; }
 
     /// <summary>
     /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
@@ -126,7 +123,7 @@ internal sealed class Removal(MemberContext local)
 
     private string GetDataDirectoryAdvice(bool isKnown)
     {
-        if (_isReplaced)
+        if (IsReplaced)
         {
             // Only a forced recovery says so, and the operator may have given that up.
             return "a peer was recovered by force without this member: keep the data-dir of this member "
@@ -143,10 +140,10 @@ internal sealed class Removal(MemberContext local)
     private async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
     {
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
-        _isReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
+        IsReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
 
         // etcd's members do not say whether they have removed a member or never heard of it.
-        return _isReplaced || answers.Any(answer => Omits(answer) && answer.Cluster!.StandingOfAsker is null or Standing.Removed);
+        return IsReplaced || answers.Any(answer => Omits(answer) && answer.Cluster!.StandingOfAsker is null or Standing.Removed);
     }
 
     /// <summary>
@@ -157,7 +154,7 @@ internal sealed class Removal(MemberContext local)
     {
         long start = _time.GetTimestamp(), lastLogged = 0;
         CancellationToken cancellation = local.Ending;
-        while (!_isReplaced)
+        while (!IsReplaced)
         {
             // Learners are asked too: they may have been promoted, and be the only members left.
             PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);

@@ -102,7 +102,9 @@ public sealed class ExplorationTests
         ModelHost[] before = divided.Serving, after = world.Serving;
         string? fault = after switch
         {
-            [_, _, ..] => TwoClusters,
+            // The manual states this limit: a second restore in a row does not know the first cluster, so if a partition has let
+            // both start, they only warn.
+            [_, _, ..] when before.Length < 2 || after.Count(each => each.Restores < 2) > 1 => TwoClusters,
 
             // Members stop for a recovery at a peer's address even while it has no quorum.
             [] when before.Length > 0

@@ -17,6 +17,9 @@ internal readonly record struct ModelHost(int Id, ulong ClusterId, Lineage? Line
     /// <summary>They are kept apart from the lineage, whose equality ignores them.</summary>
     public ulong Ancestors { get; init; }
 
+    /// <summary>The number of restores between the founders and this data.</summary>
+    public int Restores { get; init; }
+
     public bool IsRunning { get; init; }
 
     public bool IsReady { get; init; }
@@ -36,7 +39,7 @@ internal readonly record struct ModelHost(int Id, ulong ClusterId, Lineage? Line
     public HostState Describe(bool hasLeader) => new(ClusterId, Lineage! with { Ancestors = IdsIn(Ancestors) },
         [.. IdsIn(Members).Select(id => new ClusterMember(id, UrlsOf(id), "name", UrlsOf(id), false))], UrlsOf((ulong)Id))
     {
-        JoinUrls = ["http://etcd.example"],
+        JoinChecksum = 1,
         IsStarting = !IsReady,
         HasLeader = hasLeader,
         Removed = IdsIn(Removed),

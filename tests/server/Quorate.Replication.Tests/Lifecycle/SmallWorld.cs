@@ -14,14 +14,17 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
     private const ulong Founders = 0b111_0000;
     private const int MaxRounds = 4;
 
-    private static readonly Lineage s_founded = new(LineageOrigin.Founded, 0, 1);
+    /// <summary>Runs and member ids share the mask of the ancestors.</summary>
+    private const ulong FirstRun = 48;
 
-    /// <summary>An unrelated cluster that was once restored, and that even had the same DNS name.</summary>
+    private static readonly Lineage s_founded = new(LineageOrigin.Founded, 0, FirstRun);
+
+    /// <summary>An unrelated cluster that was once restored.</summary>
     private static readonly HostState s_stranger = new(999, new(LineageOrigin.Restored, 9, 999) { Ancestors = [998] },
         [new(997, ["http://stale"], "stranger", ["http://stale"], false)], ["http://stale"])
     {
         HasLeader = true,
-        JoinUrls = ["http://etcd.example"],
+        JoinChecksum = 2,
     };
 
     /// <summary>The function is pure, so all copies of a world share its results.</summary>
@@ -54,6 +57,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
         Hosts[host] = new(id, (ulong)id, new(LineageOrigin.Restored, 7, 0), 1UL << id, 0)
         {
             Ancestors = isLatest && Hosts[host].Id != 0 ? Hosts[host].Members | Hosts[host].Removed : Founders,
+            Restores = isLatest ? Hosts[host].Restores + 1 : 1,
         };
     }
 
@@ -67,6 +71,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
                 Members = 1UL << old.Id,
                 Removed = (old.Removed | old.Members) & ~(1UL << old.Id),
                 Rival = null,
+                Ancestors = old.Ancestors | (1UL << (int)old.Lineage.Run),
             };
         }
     }
@@ -219,5 +224,5 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
     private int NewId(int host) => BitOperations.TrailingZeroCount(ModelHost.AllAt(host)
         & ~Hosts.Aggregate(Founders | 0b1111, (used, each) => used | each.Members | each.Removed | each.Ancestors));
 
-    private ulong NewRun() => Hosts.Max(each => each.Lineage?.Run ?? 1) + 1;
+    private ulong NewRun() => Hosts.Max(each => Math.Max(each.Lineage?.Run ?? 0, FirstRun)) + 1;
 }
