@@ -237,60 +237,39 @@ internal sealed class WatchReader : IDisposable
         }
     }
 
+    /// <summary>
+    /// Reads the next response. A stream without a leader ends once any member has one. Even at the same member the watch then
+    /// needs a new stream, because this one would not show the next loss of the leader.
+    /// </summary>
     /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
     private Task<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
     {
         // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
         Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
-        if (_leaderlessSince is { } since)
-        {
-            return UntilLeaderAsync(next, since);
-        }
-
-        return next.IsCompleted || StartTimeLeft is not { } left ? next : LimitAsync(next, left);
+        return _leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : LimitAsync(next);
     }
 
-    /// <summary>
-    /// Reports the end of the stream once any member has a leader. Even at the same member the watch needs a new stream, because
-    /// this one would not show the next loss of the leader.
-    /// </summary>
-    private async Task<bool> UntilLeaderAsync(Task<bool> next, long since)
+    private async Task<bool> LimitAsync(Task<bool> next)
     {
-        TimeProvider time = _client.Options.NetworkTime;
-        while (time.GetElapsedTime(since) < Endpoint.Patience / 2 || !Cluster.Endpoints.PollReady())
+        TimeProvider time = _leaderlessSince is null ? _client.Options.TimeProvider : _client.Options.NetworkTime;
+        TimeSpan step = Endpoint.Patience / 2;
+        while (_leaderlessSince is { } since ? time.GetElapsedTime(since) < step || !Cluster.Endpoints.PollReady()
+            : StartTimeLeft > TimeSpan.Zero || _subscription?.Stream is { IsCreating: true })
         {
-            await ((Task)next).WaitAsync(Endpoint.Patience / 2, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Timers round down to milliseconds, so a shorter wait would spin.
+            TimeSpan wait = StartTimeLeft is { Ticks: > 0 } left
+                ? TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)) : step;
+            await ((Task)next).WaitAsync(wait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (next.IsCompleted)
             {
                 return await next.ConfigureAwait(false);
             }
         }
 
-        Abandon(next);
-        return false;
+        _ = next.ContinueWith(static abandoned => abandoned.Exception, CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        return _leaderlessSince is null ? throw new TimeoutException("the member does not respond") : false;
     }
-
-    private async Task<bool> LimitAsync(Task<bool> next, TimeSpan left)
-    {
-        do
-        {
-            await ((Task)next).WaitAsync(left > TimeSpan.Zero ? left : TimeSpan.Zero, _client.Options.TimeProvider)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            left = Endpoint.Patience;
-        }
-        while (!next.IsCompleted && _subscription?.Stream is { IsCreating: true });
-
-        if (next.IsCompleted)
-        {
-            return await next.ConfigureAwait(false);
-        }
-
-        Abandon(next);
-        throw new TimeoutException("the member does not respond");
-    }
-
-    private static void Abandon(Task read) => _ = read.ContinueWith(static ended => ended.Exception, CancellationToken.None,
-        TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     /// <summary>Returns what the caller gets for a response; null for nothing.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
