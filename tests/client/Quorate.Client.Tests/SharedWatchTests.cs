@@ -38,7 +38,7 @@ public sealed class SharedWatchTests : MemberTests
     [Fact]
     public async Task A_watch_that_is_not_read_is_cancelled_at_the_member_and_later_misses_nothing()
     {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 5000 });
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 15_000 });
         await using EtcdWatch slow = await client.StartWatchAsync("k"), quick = await client.StartWatchAsync("k");
         await using IAsyncEnumerator<WatchBatch> batches = quick.GetAsyncEnumerator();
         List<long> written = [];
@@ -59,7 +59,7 @@ public sealed class SharedWatchTests : MemberTests
     [InlineData(1)]
     public async Task A_slow_reader_holds_back_the_member_on_one_stream_of_its_own(int siblings)
     {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 32_000 });
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
         await using EtcdWatch? sibling = siblings > 0 ? await client.StartWatchAsync("other") : null;
         await using EtcdWatch slow = await client.StartWatchAsync("k");
         await using IAsyncEnumerator<WatchEvent> events = slow.SelectMany(batch => batch.Events).GetAsyncEnumerator();
@@ -84,6 +84,35 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
+    public async Task As_many_replays_get_a_stream_of_their_own_as_the_limit_has_windows()
+    {
+        await using var client = new EtcdClient(Counted);
+        var from = new WatchOptions { StartRevision = await Etcd.PutAsync("k", "") };
+        await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => client.StartWatchAsync("k", from)));
+        Assert.Equal(32 + 1, _streams.Count);
+    }
+
+    [Fact]
+    public async Task A_slow_reader_is_cancelled_if_the_limit_has_no_room_for_its_window()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
+        var from = new WatchOptions { StartRevision = await Etcd.PutAsync("other", "") };
+        EtcdWatch[] watches = [await client.StartWatchAsync("k"), await client.StartWatchAsync("k", from)];
+        List<long> written = [];
+        while (written.Count < 10)
+        {
+            written.Add(await Etcd.PutAsync("k", new byte[1000]));
+        }
+
+        await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
+        foreach (EtcdWatch watch in watches)
+        {
+            Assert.Equal(written, await watch.SelectMany(batch => batch.Events).Select(change => change.Pair.ModRevision)
+                .Take(written.Count).ToListAsync());
+        }
+    }
+
+    [Fact]
     public async Task No_stream_gets_as_many_bytes_of_requests_as_nginx_allows()
     {
         await using var client = new EtcdClient(Counted);
@@ -94,7 +123,7 @@ public sealed class SharedWatchTests : MemberTests
     [Fact]
     public async Task Unread_watches_have_one_limit_and_share_a_stream_again_when_they_resume()
     {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 2000 });
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 6000 });
         EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
         long written = await Etcd.PutAsync("k", new byte[2000]);
 
@@ -107,13 +136,14 @@ public sealed class SharedWatchTests : MemberTests
             Assert.Equal(written, batches.Current.Revision);
         }
 
-        Assert.Equal((2, 100), (_streams.Count, Server.WatcherCount));
+        // The limit has room for one replay with a stream of its own.
+        Assert.Equal((3, 100), (_streams.Count, Server.WatcherCount));
     }
 
     [Fact]
     public async Task An_unread_revision_above_the_limit_outlasts_its_compaction()
     {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 2000 });
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 6000 });
         await using EtcdWatch busy = await client.StartWatchAsync("k"), later = await client.StartWatchAsync("later");
         long written = await Etcd.PutAsync("k", new byte[5000]);
         await Etcd.PutAsync("later", "");

@@ -22,6 +22,9 @@ public sealed class WatchProtocolTests : IAsyncLifetime
             Endpoints = [_server.Endpoint],
             TimeProvider = _time,
             CallTimeout = null,
+
+            // Only the first replay gets a stream of its own.
+            WatchBufferBytes = 6 << 20,
             ConnectTimeout = TimeSpan.FromSeconds(60),
         });
     }
@@ -70,6 +73,9 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task An_idle_watch_resumes_after_a_report_unless_that_overtook_an_event_or_predates_the_watch(
         bool startsAfterReport, long otherEvent, long resumesAt)
     {
+        // These streams take the attempt to settle, and the one place for an unshared replay.
+        await OpenAsync();
+        await OpenAsync(revision: 10);
         (DrivenWatches.Stream stream, EtcdWatch other) = await OpenAsync(revision: 10);
         Task<EtcdWatch> idle = StartAsync("idle", revision: 11);
         long id = (await stream.ReceiveAsync()).CreateRequest.WatchId;
@@ -95,10 +101,10 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_that_stops_the_progress_of_its_stream_is_rewound_but_gets_no_earlier_event()
+    public async Task A_watch_of_a_future_revision_is_rewound_at_once_but_gets_no_earlier_event()
     {
         (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 12);
-        WatchCreateRequest rewound = (await AdvanceUntilAsync(stream.DropChecksAsync())).CreateRequest;
+        WatchCreateRequest rewound = (await stream.ReceiveAsync()).CreateRequest;
         Assert.Equal(10, rewound.StartRevision);
         await stream.ConfirmAsync(rewound.WatchId, 10);
         await stream.PutAsync(rewound.WatchId, "first", 11);
@@ -127,6 +133,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task A_watch_that_has_caught_up_joins_the_settled_ones_and_repeats_nothing()
     {
         (DrivenWatches.Stream settled, _) = await OpenAsync();
+        await OpenAsync(revision: 5);
         (DrivenWatches.Stream replay, EtcdWatch watch) = await OpenAsync(revision: 5);
         await using IAsyncEnumerator<WatchBatch> batches = watch.GetAsyncEnumerator();
         await replay.PutAsync(1, "first", 7);
@@ -179,6 +186,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         }
 
         Assert.Equal((key, key), (check?.Key.ToStringUtf8(), check?.RangeEnd.ToStringUtf8()));
+        Assert.Equal(-1, check?.StartRevision);
     }
 
     [Fact]
@@ -189,6 +197,35 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         (_, EtcdWatch watch) = await OpenAsync();
         _ = watch.FirstAsync().AsTask();
         Assert.Equal(11, (await (await AdvanceUntilAsync(_watches.NextAsync())).ReceiveAsync()).CreateRequest.StartRevision);
+    }
+
+    [Fact]
+    public async Task A_stall_that_turns_away_a_new_watch_does_not_interrupt_a_running_one()
+    {
+        await using EtcdClient patient = _client;
+        _client = new EtcdClient(patient.Options with { ConnectTimeout = TimeSpan.FromSeconds(2) });
+        (DrivenWatches.Stream stream, EtcdWatch running) = await OpenAsync();
+        var turnedAway = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var late = new WatchReader(_client, new(), default)
+        {
+            Purpose = WatchPurpose.Events,
+            Interrupted = _ => turnedAway.SetResult(),
+        };
+        await Task.WhenAny(late.ReadAsync(), turnedAway.Task);
+
+        await stream.PutAsync(1, "first", 11);
+        Assert.Equal(11, (await running.FirstAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60))).Revision);
+    }
+
+    [Fact]
+    public async Task The_stream_of_a_cache_asks_for_one_watch_between_its_checks()
+    {
+        using var cache = new WatchReader(_client, new(), default) { Purpose = WatchPurpose.Cache, ReportsCreation = true };
+        Task created = cache.ReadAsync();
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await Task.WhenAll(created, stream.AcceptAsync(10));
+        _time.Advance(s_check / 2);
+        Assert.Equal([1], ProgressScope.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
     }
 
     [Fact]

@@ -150,8 +150,8 @@ public sealed record EtcdClientOptions
     /// <summary>How long a call waits for an endpoint to connect before it also tries the next one.</summary>
     internal TimeSpan AttemptDelay { get; init; } = Dialer.AttemptDelay;
 
-    /// <summary>The memory for the unread responses of all watches together, in bytes.</summary>
-    internal int WatchBufferBytes { get; init; } = 64 * 1024 * 1024;
+    /// <summary>The memory for the unread responses of all watches together, in bytes, including HTTP/2 windows.</summary>
+    internal int WatchBufferBytes { get; init; } = 192 * 1024 * 1024;
 
     /// <summary>The clock of connections. A real network does not follow the <see cref="TimeProvider"/> of a test.</summary>
     internal TimeProvider NetworkTime => Transport is null ? TimeProvider.System : TimeProvider;

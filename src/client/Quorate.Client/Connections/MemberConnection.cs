@@ -21,7 +21,7 @@ internal sealed class MemberConnection
     /// In bytes; enough for the largest value that members accept by default. .NET would start each call at 64 KiB, and spend a
     /// round trip on each doubling.
     /// </summary>
-    private const int StreamWindow = 2 * 1024 * 1024;
+    public const int StreamWindow = 2 * 1024 * 1024;
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(500);
 

@@ -32,14 +32,14 @@ internal sealed class SharedWatchStream
     private readonly WatchCreations _creations;
     private readonly StreamProgress _progress;
     private readonly ITimer _checkTimer;
+    private readonly ITimer? _heartbeatTimer;
     private Action? _retired;
-    private TaskCompletionSource? _pause;
-    private int _watches;
     private int _added;
     private int _failures;
     private long _creationBytes;
     private long _confirmations;
     private long _answeredAt;
+    private long _receivedAt;
     private long _revision;
     private bool _awaitsReport;
     private bool _awaitsResponse;
@@ -58,11 +58,15 @@ internal sealed class SharedWatchStream
         // The stream outlives its first watch, so it must not keep that caller's context.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
         _checkTimer = Time.CreateTimer(_ => Check(), null, s_checkInterval, s_checkInterval);
+        _heartbeatTimer = first.Purpose != WatchPurpose.Cache ? null
+            : Time.CreateTimer(_ => SendHeartbeat(), null, s_checkInterval / 2, s_checkInterval);
         _ = Task.Run(RunAsync);
     }
 
     /// <inheritdoc cref="WatchSubscription.Group"/>
     public object? Group { get; }
+
+    public int Count { get; private set; }
 
     /// <summary>Whether the member has dropped a progress request, and has reported nothing since.</summary>
     public bool IsOverdue { get; private set; }
@@ -71,18 +75,20 @@ internal sealed class SharedWatchStream
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
     /// <summary>Whether the stream is not read, so that flow control holds back the member. It then gets no new watch.</summary>
-    public bool IsPaused => _pause is not null;
+    public bool IsPaused => _streams.Memory.PauseOf(this) is not null;
 
     private TimeProvider Time => _streams.Options.TimeProvider;
+
+    private TimeSpan Silence => Time.GetElapsedTime(_receivedAt);
 
     public MemberWatch Add(WatchSubscription owner, WatchCreateRequest request)
     {
         var watch = new MemberWatch(this, owner, request);
-        _watches++;
+        Count++;
         _creations.Add(watch);
 
         // The first attempt of a lone watch hinders nobody, so it may wait until the first check.
-        if (++_added > 1 || _failures > 0)
+        if (++_added > 1 || _failures > 0 || _streams.Count > 1)
         {
             ExpectResponse();
         }
@@ -98,7 +104,7 @@ internal sealed class SharedWatchStream
     /// <summary>Cancels a watch. Returns the header of the latest progress report that holds for it, if any.</summary>
     public ResponseHeader? Remove(MemberWatch watch)
     {
-        bool hasBacklog = watch.Owner!.IsDisplaced || IsPaused;
+        bool isSpent = watch.Owner!.IsDisplaced || watch.Owner.Stream != this || IsPaused;
         watch.IsRemoved = true;
         if (watch.Number > 0)
         {
@@ -108,7 +114,7 @@ internal sealed class SharedWatchStream
         }
 
         // A stream that works stays until the next check, because locks open and close watches in quick succession.
-        if (--_watches == 0 && (hasBacklog || _confirmations == 0 || _retired is null || _streams.AreMany))
+        if (--Count == 0 && (isSpent || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
         }
@@ -129,8 +135,6 @@ internal sealed class SharedWatchStream
         }
     }
 
-    public void Unpause() => Interlocked.Exchange(ref _pause, null)?.SetResult();
-
     private async Task RunAsync()
     {
         Task writing = WriteAsync();
@@ -139,13 +143,15 @@ internal sealed class SharedWatchStream
         {
             while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
+                Task? pause;
                 lock (_streams.Lock)
                 {
                     Receive(_call.ResponseStream.Current);
-                    _streams.EnforceLimit();
+                    _streams.Memory.EnforceLimit();
+                    pause = _streams.Memory.PauseOf(this);
                 }
 
-                await (_pause?.Task ?? Task.CompletedTask).ConfigureAwait(false);
+                await (pause ?? Task.CompletedTask).ConfigureAwait(false);
             }
         }
         catch (Exception error)
@@ -176,10 +182,10 @@ internal sealed class SharedWatchStream
 
     private void Receive(WatchResponse response)
     {
-        (_isHeard, _revision) = (true, Math.Max(_revision, response.Header?.Revision ?? 0));
+        (_isHeard, _receivedAt, _revision) = (true, Time.GetTimestamp(), Math.Max(_revision, response.Header?.Revision ?? 0));
         if (response.Created)
         {
-            Volatile.Write(ref _answeredAt, Time.GetTimestamp());
+            Volatile.Write(ref _answeredAt, _receivedAt);
             _creations.Receive(response);
             return;
         }
@@ -193,9 +199,9 @@ internal sealed class SharedWatchStream
         }
 
         watch?.Owner?.Receive(watch, response);
-        if (_watches == 1 && watch?.Owner is { IsFull: true } lone && lone.Stream == this)
+        if (Count == 1 && watch?.Owner is { NeedsPause: true } lone && lone.Stream == this)
         {
-            _pause = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            _streams.Memory.Pause(lone);
         }
 
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
@@ -204,8 +210,8 @@ internal sealed class SharedWatchStream
             if (Group is not null)
             {
                 // Where each watch gets a notice of its own, it knows its revision already.
-                _confirmed.Values.ToList().ForEach(caughtUp =>
-                    caughtUp.Owner?.Settle(response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0));
+                _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle(
+                    response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0, _revision));
             }
         }
     }
@@ -237,7 +243,7 @@ internal sealed class SharedWatchStream
     {
         lock (_streams.Lock)
         {
-            if (_watches == 0)
+            if (Count == 0)
             {
                 Close();
                 return;
@@ -261,6 +267,21 @@ internal sealed class SharedWatchStream
     }
 
     /// <summary>
+    /// An interrupted cache has to read its range again. So its stream gets a response between the checks too, which leaves more
+    /// of the allowed silence for a stall. Naming one watch spares a proxy the work for all others.
+    /// </summary>
+    private void SendHeartbeat()
+    {
+        lock (_streams.Lock)
+        {
+            if (_creations.EchoesIds && !IsPaused)
+            {
+                Send(ProgressScope.RequestFor(_confirmed.Keys.Take(1)));
+            }
+        }
+    }
+
+    /// <summary>
     /// Requests progress until the member reports it. A member drops the request while any watch of the stream catches up, or
     /// waits for its first revision (spec 02 §7.5). New watches therefore avoid an overdue stream, and waiting ones are rewound.
     /// </summary>
@@ -272,12 +293,13 @@ internal sealed class SharedWatchStream
             return;
         }
 
-        if (attempt == 1 && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
+        if (attempt == 1 && Silence >= s_step && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
         {
             // Silence proves nothing yet. But a live member refuses an empty range, with any token, and tells its revision.
-            // A key that the user may not read would be audited as a denial. The end 0 would mean all keys.
+            // A key that the user may not read would be audited as a denial. The end 0 would mean all keys. Recent etcd
+            // refuses a negative revision before it looks at the token, and so logs nothing if that has expired.
             ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
-            _creations.Add(new MemberWatch(this, owner: null, new WatchCreateRequest { Key = key, RangeEnd = key }));
+            _creations.Add(new MemberWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
         }
 
         IsOverdue |= attempt > 0;
@@ -305,10 +327,21 @@ internal sealed class SharedWatchStream
         }
 
         // The limit grows, so that an overloaded member is given enough time in the end.
-        if (silentSteps * s_step > _route.Endpoint.Limit(1 << Math.Min(_failures, 5)))
+        TimeSpan limit = _route.Endpoint.Limit(1 << Math.Min(_failures, 5));
+        if (silentSteps * s_step > limit)
         {
-            Fail(new RpcException(new Status(StatusCode.Unavailable, "the member does not respond")));
-            return;
+            // New watches lose nothing by leaving. Running ones wait as long as if the silence had begun right after a check.
+            var failure = new RpcException(new Status(StatusCode.Unavailable, "the member does not respond"));
+            foreach (MemberWatch waiting in _creations.Pending.Where(watch => watch.Owner is not null).ToList())
+            {
+                Retire();
+                waiting.Owner?.Lose(waiting, failure);
+            }
+
+            if (Silence >= s_checkInterval + s_step + limit)
+            {
+                Fail(failure);
+            }
         }
 
         (_awaitsResponse, _isHeard) = (true, false);
@@ -349,7 +382,8 @@ internal sealed class SharedWatchStream
         {
             _isClosed = true;
             Retire();
-            Unpause();
+            _streams.Memory.Unpause(this);
+            _heartbeatTimer?.Dispose();
             _checkTimer.Dispose();
             _requests.Writer.Complete();
 

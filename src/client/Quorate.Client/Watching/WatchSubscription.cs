@@ -25,6 +25,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private CancellationTokenRegistration _cancellation;
     private TaskCompletionSource? _arrival;
     private RpcException? _failure;
+    private ResponseHeader? _reached;
     private MemberWatch? _watch;
     private MemberWatch? _successor;
 
@@ -62,17 +63,17 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
 
     public long UnreadBytes { get; set; }
 
-    /// <summary>
-    /// Whether the reader is a sixteenth of the client's limit behind. Only such a watch pauses a stream, so the limit also
-    /// bounds the number of full HTTP/2 windows.
-    /// </summary>
-    public bool IsFull => UnreadBytes > streams.Options.WatchBufferBytes / 16;
+    /// <summary>Whether the reader is so far behind that the watch takes no more events.</summary>
+    public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / 16;
+
+    /// <summary>Whether the stream should wait for the reader. A replay reads little ahead, since its window does that.</summary>
+    public bool NeedsPause => Group is null ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
 
     /// <summary>The highest revision at which a member has confirmed the watch.</summary>
     public long ConfirmedAt { get; private set; }
 
     /// <summary>After the last response, a header up to whose revision the watch has missed nothing.</summary>
-    public ResponseHeader? Reached { get => _isDrained ? field : null; private set; }
+    public ResponseHeader? Reached => _isDrained ? _reached : null;
 
     public WatchResponse Current { get; private set; } = null!;
 
@@ -123,10 +124,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
                 {
                     Current = response;
                     _unread.RemoveFirst();
-                    streams.Count(this, -size);
-                    if (!IsFull && !_hasEnded)
+                    streams.Memory.Count(this, -size);
+                    if (!NeedsPause && !_hasEnded)
                     {
-                        Stream!.Unpause();
+                        streams.Memory.Unpause(Stream!);
                     }
 
                     return true;
@@ -172,6 +173,11 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
 
             _next.Now = watch.Start;
             Deliver(response);
+            if (Group == CatchingUp && failures == 0 && watch.Start > ConfirmedAt + 1 && !route.Connection.ChoosesWatchIds)
+            {
+                // The user has asked for a future revision. By the next check, the token may have expired.
+                Rewind(watch, ConfirmedAt);
+            }
         }
         else if (response.Events.Count > 0)
         {
@@ -194,31 +200,32 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
 
         // A revision cannot be divided, so its reader needs that memory in any case. One of any size therefore fits, but not two.
-        size = Math.Min(size, (streams.Options.WatchBufferBytes / 2) + 1);
+        size = Math.Min(size, (streams.Memory.CommonBytes / 2) + 1);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
-        streams.Count(this, size);
+        streams.Memory.Count(this, size);
         _arrival?.TrySetResult();
     }
 
-    /// <summary>Drops the newest responses above a size. The reader fetches them again after it has read the others.</summary>
-    public void Trim(long bytes)
+    /// <summary>Drops the newest response. The reader fetches it again after it has read the others.</summary>
+    public void DropNewest()
     {
-        for (; UnreadBytes > bytes; _unread.RemoveLast())
-        {
-            Lose(_watch, nextGroup: CatchingUp);
-            (Reached, Group) = (null, CatchingUp);
-            streams.Count(this, -_unread.Last!.Value.Size);
-        }
+        Lose(_watch, nextGroup: CatchingUp);
+        (_reached, Group) = (null, CatchingUp);
+        streams.Memory.Count(this, -_unread.Last!.Value.Size);
+        _unread.RemoveLast();
     }
 
-    /// <summary>Joins the settled watches once the reader has caught up too. Moving an idle watch saves nothing.</summary>
+    /// <summary>Joins the settled watches once the reader has caught up too. An idle watch moves only to free a stream.</summary>
     /// <param name="reached">A recent revision to start at, since that of the last event may be compacted; null to wait.</param>
-    public void Settle(long? reached)
+    /// <param name="revision">The member's revision. A later start would need a <see cref="Rewind"/>.</param>
+    public void Settle(long? reached, long revision)
     {
-        if (reached is not null && UnreadBytes == 0 && (_hasEvents || Group != CatchingUp) && _successor is null)
+        bool isWorthwhile = _hasEvents || Group != CatchingUp || Stream!.Count == 1;
+        if (reached is not null && UnreadBytes == 0 && isWorthwhile && _successor is null)
         {
-            Move(streams.StreamFor(this, group: null, _options), Math.Max(_next.Now, reached.Value));
+            long start = Math.Max(_next.Now, reached.Value);
+            Move(streams.StreamFor(this, group: null, _options), Group == CatchingUp ? Math.Min(start, revision) : start);
         }
     }
 
@@ -245,7 +252,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         if (watch == _watch && !_hasEnded)
         {
             (_hasEnded, _failure, IsDisplaced, Group) = (true, failure, nextGroup is not null, nextGroup ?? Group);
-            Reached = watch?.Stream.Remove(watch) ?? Reached;
+            _reached = watch?.Stream.Remove(watch) ?? _reached;
             _arrival?.TrySetResult();
         }
     }
@@ -262,8 +269,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     {
         if (watch == _successor && !watch.IsRemoved)
         {
-            Reached = _watch!.Stream.Remove(_watch) ?? Reached;
+            MemberWatch predecessor = _watch!;
             (_watch, _successor, Group, _next.AtMove) = (watch, null, watch.Stream.Group, _next.Now);
+            _reached = predecessor.Stream.Remove(predecessor) ?? _reached;
         }
     }
 
@@ -273,9 +281,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         lock (streams.Lock)
         {
             Lose(_watch);
-            Reached = null;
+            _reached = null;
             _unread.Clear();
-            streams.Count(this, -UnreadBytes);
+            streams.Memory.Count(this, -UnreadBytes);
         }
     }
 }

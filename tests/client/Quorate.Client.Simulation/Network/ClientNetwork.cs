@@ -37,7 +37,7 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
             CallTimeout = TimeSpan.FromSeconds(random.Pick(2, 5, 5, 10)),
             WaitsForMember = random.Chance(0.25),
             NeverReadsBackwards = random.Chance(0.25),
-            WatchBufferBytes = random.Pick(1, 2000, 1 << 20),
+            WatchBufferBytes = random.Pick(1, 6000, 1 << 20, 192 << 20),
             TimeProvider = world.Clock,
             Transport = new Transport(world, links, isBalanced ? [new Balancer(etcd, links, random)] : []),
             LoggerFactory = new TraceLogger(world, program),
