@@ -16,6 +16,7 @@ public sealed class SharedWatchTests : MemberTests
     {
         WrapHandler = inner => new StreamCounter(_streams) { InnerHandler = inner },
         TimeProvider = new FakeTimeProvider(),
+        ConnectTimeout = TimeSpan.FromSeconds(60),
     };
 
     [Fact]

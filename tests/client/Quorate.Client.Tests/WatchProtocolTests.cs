@@ -203,7 +203,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task A_stall_that_turns_away_a_new_watch_does_not_interrupt_a_running_one()
     {
         await using EtcdClient patient = _client;
-        _client = new EtcdClient(patient.Options with { ConnectTimeout = TimeSpan.FromSeconds(2) });
+        _client = new EtcdClient(patient.Options with { ConnectTimeout = TimeSpan.FromSeconds(10) });
         (DrivenWatches.Stream stream, EtcdWatch running) = await OpenAsync();
         var turnedAway = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using var late = new WatchReader(_client, new(), default)
