@@ -144,7 +144,7 @@ internal sealed class WatchReader : IDisposable
                         Interrupt(refusal: null);
                     }
 
-                    await OpenAsync(_route).ConfigureAwait(false);
+                    await OpenAsync(_route, wasDisplaced: true).ConfigureAwait(false);
                     continue;
                 }
             }
@@ -208,10 +208,10 @@ internal sealed class WatchReader : IDisposable
         }
 
         _route = new WatchRoute(endpoint, endpoint.Connection, options);
-        return await OpenAsync(_route).ConfigureAwait(false);
+        return await OpenAsync(_route, wasDisplaced: false).ConfigureAwait(false);
     }
 
-    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route)
+    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route, bool wasDisplaced)
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
@@ -219,6 +219,7 @@ internal sealed class WatchReader : IDisposable
         {
             Group = route.Connection.ChoosesWatchIds ? new object() : Group,
             IsWaiting = !ReportsCreation,
+            WasDisplaced = wasDisplaced,
         };
         CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 

@@ -85,12 +85,12 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
-    public async Task As_many_replays_get_a_stream_of_their_own_as_the_limit_has_windows()
+    public async Task Watches_with_a_start_revision_share_one_stream()
     {
         await using var client = new EtcdClient(Counted);
         var from = new WatchOptions { StartRevision = await Etcd.PutAsync("k", "") };
         await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => client.StartWatchAsync("k", from)));
-        Assert.Equal(32 + 1, _streams.Count);
+        Assert.Single(_streams);
     }
 
     [Fact]
@@ -137,7 +137,7 @@ public sealed class SharedWatchTests : MemberTests
             Assert.Equal(written, batches.Current.Revision);
         }
 
-        // The limit has room for one replay with a stream of its own.
+        // The limit has room for one slow reader with a stream of its own.
         Assert.Equal((3, 100), (_streams.Count, Server.WatcherCount));
     }
 

@@ -22,9 +22,6 @@ public sealed class WatchProtocolTests : IAsyncLifetime
             Endpoints = [_server.Endpoint],
             TimeProvider = _time,
             CallTimeout = null,
-
-            // Only the first replay gets a stream of its own.
-            WatchBufferBytes = 6 << 20,
             ConnectTimeout = TimeSpan.FromSeconds(60),
         });
     }
@@ -73,9 +70,8 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task An_idle_watch_resumes_after_a_report_unless_that_overtook_an_event_or_predates_the_watch(
         bool startsAfterReport, long otherEvent, long resumesAt)
     {
-        // These streams take the attempt to settle, and the one place for an unshared replay.
+        // This stream takes the attempt to settle.
         await OpenAsync();
-        await OpenAsync(revision: 10);
         (DrivenWatches.Stream stream, EtcdWatch other) = await OpenAsync(revision: 10);
         Task<EtcdWatch> idle = StartAsync("idle", revision: 11);
         long id = (await stream.ReceiveAsync()).CreateRequest.WatchId;
@@ -133,7 +129,6 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     public async Task A_watch_that_has_caught_up_joins_the_settled_ones_and_repeats_nothing()
     {
         (DrivenWatches.Stream settled, _) = await OpenAsync();
-        await OpenAsync(revision: 5);
         (DrivenWatches.Stream replay, EtcdWatch watch) = await OpenAsync(revision: 5);
         await using IAsyncEnumerator<WatchBatch> batches = watch.GetAsyncEnumerator();
         await replay.PutAsync(1, "first", 7);

@@ -88,7 +88,7 @@ internal sealed class SharedWatchStream
         _creations.Add(watch);
 
         // The first attempt of a lone watch hinders nobody, so it may wait until the first check.
-        if (++_added > 1 || _failures > 0 || _streams.Count > 1)
+        if (++_added > 1 || _failures > 0)
         {
             ExpectResponse();
         }

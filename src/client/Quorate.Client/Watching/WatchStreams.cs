@@ -26,10 +26,8 @@ internal sealed class WatchStreams(ClusterConnection cluster)
 
     public EtcdClientOptions Options => cluster.Options;
 
-    public int Count => _open.Count;
-
     /// <summary>Whether there are more streams than purposes explain, as when each call has a header of its own.</summary>
-    public bool AreMany => _open.Count > (4 + Memory.MaxPauses) * cluster.Endpoints.Count;
+    public bool AreMany => _open.Count > 4 * cluster.Endpoints.Count;
 
     /// <summary>Spaces out the attempts to resume while no member is ready, so many watches cost as little as a few.</summary>
     public async Task AwaitTurnAsync(CancellationToken cancellation)
@@ -63,9 +61,9 @@ internal sealed class WatchStreams(ClusterConnection cluster)
         string headers = string.Join('\n', (options.Headers ?? Metadata.Empty)
             .Select(header => $"{header.Key}:{(header.IsBinary ? Convert.ToHexString(header.ValueBytes) : header.Value)}"));
 
-        // A replay gets a stream that it can pause, because etcd sends up to 1,000 revisions even after a cancellation.
-        int unshared = group == WatchSubscription.CatchingUp ? Memory.MaxPauses : 0;
-        for (int index = 0; ; index++)
+        // The streams below 0 are unshared, so they can be paused: etcd sends up to 1,000 revisions even after a cancellation.
+        // Only a reader that has proved slow gets one, because a proxy such as nginx needs a connection for each stream.
+        for (int index = watch.WasDisplaced && group == WatchSubscription.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
         {
             var key = new Key(watch.Route.Connection, watch.Purpose, group, index, headers, options.Credentials,
                 options.Deadline);
@@ -74,8 +72,7 @@ internal sealed class WatchStreams(ClusterConnection cluster)
                 _open[key] = stream = new SharedWatchStream(this, watch, group, retired: () => _open.Remove(key));
             }
 
-            if (index < unshared ? stream.Count == 0
-                : !stream.IsPaused && (!stream.IsOverdue || index >= unshared + SpareStreams))
+            if (index < 0 ? stream.Count == 0 : !stream.IsPaused && (!stream.IsOverdue || index >= SpareStreams))
             {
                 return stream;
             }

@@ -53,6 +53,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <summary>Whether the client has ended the subscription, so that it should continue in its <see cref="Group"/>.</summary>
     public bool IsDisplaced { get; private set; }
 
+    /// <summary>Whether the subscription continues one that was displaced.</summary>
+    public bool WasDisplaced { get; init; }
+
     /// <summary>Whether the reader will take the next response. That is never dropped, so every watch advances.</summary>
     public bool IsWaiting { get; set; }
 
@@ -221,8 +224,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <param name="revision">The member's revision. A later start would need a <see cref="Rewind"/>.</param>
     public void Settle(long? reached, long revision)
     {
-        bool isWorthwhile = _hasEvents || Group != CatchingUp || Stream!.Count == 1;
-        if (reached is not null && UnreadBytes == 0 && isWorthwhile && _successor is null)
+        if (reached is not null && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp) && _successor is null)
         {
             long start = Math.Max(_next.Now, reached.Value);
             Move(streams.StreamFor(this, group: null, _options), Group == CatchingUp ? Math.Min(start, revision) : start);

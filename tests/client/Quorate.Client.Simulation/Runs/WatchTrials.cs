@@ -55,9 +55,6 @@ internal sealed class WatchTrials(Scene scene)
         await using var client = new EtcdClient(scene.Network.Connect("trial") with { Balancing = Balancing.Sticky });
         bool isBusy = _random.Chance(0.5);
         var from = new WatchOptions { StartRevision = await writer.PutAsync("job", "") };
-
-        // Under a small memory limit only the first replay gets its own stream, so the idle watch then shares its siblings'.
-        await using EtcdWatch? earlier = _random.Chance(0.7) ? await client.StartWatchAsync(s_idle, from) : null;
         Task<WatchBatch> first = (await client.StartWatchAsync(s_idle, from)).FirstAsync().AsTask();
         await writer.PutAsync("job", "");
         long old = await writer.PutAsync("job", "");
