@@ -86,6 +86,7 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
 
         // Spares call it every few seconds. The changes that follow from it have records of their own.
         new("/quoratepb.Contacts/SpareOffer", RpcEffect.Read, RpcRight.Root),
+        new("/quoratepb.Contacts/Drain", RpcEffect.Admin, RpcRight.Root),
         new("/grpc.health.v1.Health/Check", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
         new("/grpc.health.v1.Health/List", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
         new("/grpc.health.v1.Health/Watch", RpcEffect.Read, RpcRight.Anyone) { IsLasting = true, Inspects = true },

@@ -87,6 +87,10 @@ public interface IMember
     internal Task<Protocol.Verdicts.SpareOfferResponse> TakeOfferAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
         throw new NotSupportedException();
 
+    /// <summary>Notes that a host is to leave, and as the leader says whether it may.</summary>
+    internal Task<Protocol.Verdicts.DrainResponse> DrainAsync(Protocol.Verdicts.DrainRequest request) =>
+        throw new NotSupportedException();
+
     /// <inheritdoc cref="AutomaticChanges.Recorded"/>
     internal void ObserveChanges(Action<string, string> observer)
     {

@@ -28,7 +28,8 @@ internal static class PeerQuestions
     public static async Task<PeerAnswer> AskAsync(this MemberContext local, ClusterMember peer, CancellationToken cancellation)
     {
         long start = local.Options.Time.GetTimestamp();
-        RemoteCluster? answer = await local.Transport.AskAsync(peer.PeerUrls, cancellation).ConfigureAwait(false);
+        RemoteCluster? answer = await local.Transport.AskAsync(peer.PeerUrls, cancellation,
+            accepts: told => !(told.IsOf(local.ClusterId, local.Lineage) && told.IsFromPeerOf(peer.Id))).ConfigureAwait(false);
         return new PeerAnswer(peer, answer, answer?.IsOf(local.ClusterId, local.Lineage) == true)
         {
             RoundTrip = local.Options.Time.GetElapsedTime(start),

@@ -29,6 +29,9 @@ internal sealed class PeerReports
     /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
     public ContactListResponse? ReportOf(ulong id) => ResponseOf(id)?.Report;
 
+    /// <summary>Also for a peer that no longer responds. Empty if it is unknown.</summary>
+    public string LastZoneOf(ulong id) => _entries.GetValueOrDefault(id)?.Zone ?? "";
+
     public RemoteCluster? ResponseOf(ulong id) => _entries.GetValueOrDefault(id)?.Response;
 
     /// <summary>The condition of a member if this member's connections do not show it; otherwise null.</summary>
@@ -49,7 +52,8 @@ internal sealed class PeerReports
         // An election delays all members.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
-            member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id), IdleLimitOf(member.Id)));
+            member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id), IdleLimitOf(member.Id),
+                told.GetValueOrDefault(member.Id)?.Report?.Zone ?? LastZoneOf(member.Id)));
         _smallestVoter = local.Cluster.Voters.Select(voter => Tuple.Create(voter.Id, DataLimitOf(voter.Id)))
             .MinBy(voter => voter.Item2) ?? _smallestVoter;
 
@@ -76,7 +80,7 @@ internal sealed class PeerReports
         };
     }
 
-    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, long IdleLimit);
+    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, long IdleLimit, string Zone);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

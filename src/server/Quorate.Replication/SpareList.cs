@@ -1,44 +1,61 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Server.Membership;
 
 namespace Quorate.Replication;
 
-/// <summary>The spares that have lately offered themselves to this member, and are no members yet. Thread-safe.</summary>
+/// <summary>
+/// The spares that have lately offered themselves to this member, and the hosts that are to leave. Both are repeated by their
+/// callers, so nothing is stored, and nothing outlasts a reboot of all hosts. Thread-safe.
+/// </summary>
 internal sealed class SpareList(MemberContext local)
 {
-    private const int MaxSpares = 100;
+    private const int MaxEntries = 100;
 
     /// <summary>Several times the pause between two offers.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
-    private readonly List<(Spare Spare, long First, long Last)> _offers = [];
+    private static readonly TimeSpan s_memory = TimeSpan.FromHours(1);
 
-    public Spare[] All
+    private readonly List<(Spare Spare, long First, long Last)> _offers = [];
+    private readonly Dictionary<string, long> _drains = [];
+    private readonly Dictionary<string, long> _stalls = [];
+
+    /// <summary>The spares that are no members yet.</summary>
+    public Spare[] All => [.. WithLearners.Where(spare => MemberOf(spare) is null)];
+
+    /// <summary>A learner has no name, and makes no offers, until it has copied the data.</summary>
+    public Spare[] WithLearners
     {
         get
         {
             lock (_offers)
             {
                 Prune();
-                return [.. _offers.Select(each => each.Spare)];
+                return [.. _offers.Select(each => Annotate(each.Spare, Time.GetElapsedTime(each.Last)))];
             }
         }
     }
 
-    /// <summary>Records an offer. Returns how long the spare has been waiting.</summary>
+    private TimeProvider Time => local.Options.Time;
+
+    public ClusterMember? MemberOf(Spare spare) =>
+        local.Cluster.Members.Values.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
+
+    /// <summary>Records an offer. Returns for how long the spare has been waiting without an obstacle.</summary>
     public TimeSpan Note(Spare spare)
     {
         lock (_offers)
         {
             Prune();
-            long now = local.Options.Time.GetTimestamp();
+            long now = Time.GetTimestamp();
             int index = _offers.FindIndex(each => each.Spare.PeerUrls.Equals(spare.PeerUrls));
             if (index >= 0)
             {
-                _offers[index] = (spare, _offers[index].First, now);
-                return local.Options.Time.GetElapsedTime(_offers[index].First);
+                _offers[index] = (spare, spare.Obstacle.Length > 0 ? now : _offers[index].First, now);
+                return Time.GetElapsedTime(_offers[index].First);
             }
 
-            if (_offers.Count < MaxSpares)
+            if (_offers.Count < MaxEntries)
             {
                 _offers.Add((spare, now, now));
             }
@@ -47,6 +64,53 @@ internal sealed class SpareList(MemberContext local)
         }
     }
 
-    private void Prune() => _offers.RemoveAll(each => local.Options.Time.GetElapsedTime(each.Last) > Lifetime
-        || local.Cluster.Sorted.Any(member => member.PeerUrls.Intersect(each.Spare.PeerUrls).Any()));
+    /// <summary>Returns a copy of an offer with what this member knows about its host.</summary>
+    /// <param name="age">The time since the offer.</param>
+    public Spare Annotate(Spare offered, TimeSpan age = default)
+    {
+        Spare spare = offered.Clone();
+        if (AgeOf(_drains, spare.Name) is { } drain && (!spare.HasUptimeMs || (drain - age).TotalMilliseconds <= spare.UptimeMs))
+        {
+            spare.Obstacle = Placement.Drained;
+        }
+
+        if (spare.Doubt.Length == 0 && AgeOf(_stalls, spare.PeerUrls[0]) is not null)
+        {
+            spare.Doubt = "its last copy made no progress";
+        }
+
+        return spare;
+    }
+
+    public void NoteDrain(string name) => Remember(_drains, name);
+
+    public void NoteStall(ClusterMember learner) => learner.PeerUrls.ToList().ForEach(url => Remember(_stalls, url));
+
+    /// <summary>Whether somebody still waits for the drain of a host.</summary>
+    public bool IsDraining(string name) => AgeOf(_drains, name) < Lifetime;
+
+    public bool WasDraining(string name) => AgeOf(_drains, name) is not null;
+
+    private TimeSpan? AgeOf(Dictionary<string, long> times, string key)
+    {
+        lock (_offers)
+        {
+            return times.TryGetValue(key, out long at) && Time.GetElapsedTime(at) is var age && age < s_memory ? age : null;
+        }
+    }
+
+    private void Remember(Dictionary<string, long> times, string key)
+    {
+        lock (_offers)
+        {
+            times[key] = Time.GetTimestamp();
+            if (times.Count > MaxEntries)
+            {
+                times.Remove(times.MinBy(each => each.Value).Key);
+            }
+        }
+    }
+
+    private void Prune() => _offers.RemoveAll(each =>
+        MemberOf(each.Spare) is { } member ? !member.IsLearner : Time.GetElapsedTime(each.Last) > Lifetime);
 }

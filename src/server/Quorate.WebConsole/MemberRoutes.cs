@@ -23,6 +23,8 @@ internal static class MemberRoutes
             ["clientUrls"] = VerdictJson.Texts(member.ClientUrls),
             ["isLearner"] = member.IsLearner,
             ["isLeader"] = member.IsLeader,
+            ["zone"] = member.Zone,
+            ["priority"] = member.Report.LeaderPriority,
             ["isUp"] = member.IsUp,
             ["condition"] = member.Condition.ToString().ToLowerInvariant(),
             ["quorateVersion"] = member.QuorateVersion,

@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 
@@ -26,11 +27,24 @@ internal static class VerdictJson
         ["summary"] = verdict.Summary,
         ["failureTolerance"] = verdict.FailureTolerance,
         ["placement"] = Texts(verdict.Placement.Describe()),
+        ["obstacles"] = Texts(verdict.Placement.DescribeObstacles()),
+        ["changes"] = Texts(verdict.Placement.DescribeChanges()),
+        ["survivesZone"] = verdict.Placement.CriticalZones is [],
+        ["spares"] = new JsonArray([.. verdict.Placement.Spares.Select(DescribeSpare)]),
         ["concerns"] = new JsonArray([.. verdict.Concerns.Select(Describe)]),
         ["members"] = new JsonArray([.. verdict.Members.Select(describe)]),
     };
 
     public static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
+
+    private static JsonObject DescribeSpare(Spare spare) => new()
+    {
+        ["name"] = spare.Name,
+        ["zone"] = spare.Zone,
+        ["condition"] = Placement.StateOf(spare),
+        ["peerUrls"] = Texts(spare.PeerUrls),
+        ["clientUrls"] = Texts(spare.ClientUrls),
+    };
 
     private static JsonObject Describe(Concern concern) => new()
     {

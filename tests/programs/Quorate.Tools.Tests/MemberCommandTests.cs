@@ -69,10 +69,10 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     [Theory]
     [InlineData("simple", """
+        The cluster cannot lose a member.
+
         NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION  QUORATE
         m1    a1  leader  running  now           0    20 kB    3.5.30   -
-
-        The cluster cannot lose a member.
 
         """)]
     [InlineData("json", """
@@ -115,7 +115,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         _status.Errors.Add("memberID:161 alarm:NOSPACE ");
         (int code, string output, _) = await RunAsync("member status -w table");
         Assert.Equal(7, code);
-        Assert.EndsWith("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
+        Assert.Contains("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
 
         AddNamed();
         _status.Leader = 0;

@@ -123,6 +123,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             DatabaseSize = status?.DbSize,
             Quota = status is { DbSizeQuota: not 0 } ? status.DbSizeQuota : null,
             Version = status?.Version,
+            Zone = Array.Find(contacts, each => each.Zone.Length > 0)?.Zone ?? "",
 
             // Only one release sends a report without its version.
             QuorateVersion = own?.Report?.QuorateVersion is "" ? "0.3.0" : own?.Report?.QuorateVersion,

@@ -50,7 +50,8 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
 
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 
-    internal string Zone => Report.Zone;
+    /// <summary>Without a report, it is the zone that its peers remember.</summary>
+    internal string Zone { get => Report.Zone.Length > 0 ? Report.Zone : field; init; } = "";
 
     /// <summary>Passes what is known about the member on to a client.</summary>
     internal void AddTo(Contact contact)

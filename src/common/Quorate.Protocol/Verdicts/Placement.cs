@@ -3,7 +3,12 @@ namespace Quorate.Protocol.Verdicts;
 /// <summary>The zones, priorities, spares and automatic changes of a cluster, from the reports of its members.</summary>
 internal sealed class Placement(ClusterVerdict cluster)
 {
+    /// <summary>The obstacle of a spare that waits to be destroyed.</summary>
+    public const string Drained = "it is drained until it restarts";
+
     private const int MaxChanges = 6;
+
+    public long PauseMs => cluster.Members.Where(member => member.IsUp).Select(member => member.Report.PauseMs).Append(0).Max();
 
     /// <summary>A report may still list a spare that has just become a member.</summary>
     public Spare[] Spares =>
@@ -33,16 +38,43 @@ internal sealed class Placement(ClusterVerdict cluster)
         var seconds => $"{seconds / 3600}h{seconds / 60 % 60}m",
     };
 
+    /// <summary>Returns one word for a table.</summary>
+    public static string StateOf(Spare spare) => spare switch
+    {
+        { Obstacle: Drained } => "drained",
+        { Obstacle: "", Doubt: "" } => "waiting",
+        _ => "unfit",
+    };
+
+    public static string Printable(string text) => string.Concat(text.Where(letter => !char.IsControl(letter)));
+
+    /// <summary>Returns the sentences that belong beside the verdict: what keeps spares from their work.</summary>
+    public IEnumerable<string> DescribeObstacles()
+    {
+        if (PauseMs > 0)
+        {
+            yield return $"The spares are paused for {Text(TimeSpan.FromMilliseconds(PauseMs))} more. To end that, run "
+                + "`etcdctl member resume-spares`.";
+        }
+
+        foreach (Spare spare in Spares.Where(each => each is not ({ Obstacle: Drained } or { Obstacle: "", Doubt: "" })))
+        {
+            yield return Printable(spare.Obstacle.Length > 0 ? $"The spare {spare.Name} takes no seat: {spare.Obstacle}."
+                : $"The spare {spare.Name} goes last: {spare.Doubt}.");
+        }
+    }
+
+    public IEnumerable<string> DescribeChanges() =>
+        Changes.Select(change => Printable($"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}."));
+
     /// <summary>Returns sentences for people; none for a cluster that uses none of this.</summary>
-    public IEnumerable<string> Describe() => Sentences().Select(Printable);
+    public IEnumerable<string> Describe() => Sentences().Select(Printable).Concat(DescribeChanges());
 
     /// <summary>While a voter is down, the spread is not what needs attention.</summary>
     public Concern? FindConcern() => CriticalZones is [_, ..] zones && cluster.VotersUp == cluster.Voters && cluster.Voters > 2
         ? new Concern(ConcernKind.ZoneCritical, 0, Printable($"Too many voters are in zone {string.Join(" and ", zones)}. "
             + "Spread them over at least three zones, by replacing one at a time"))
         : null;
-
-    private static string Printable(string text) => string.Concat(text.Where(letter => !char.IsControl(letter)));
 
     private IEnumerable<string> Sentences()
     {
@@ -68,11 +100,6 @@ internal sealed class Placement(ClusterVerdict cluster)
         {
             IEnumerable<string> names = spares.Select(each => each.Zone.Length > 0 ? $"{each.Name} ({each.Zone})" : each.Name);
             yield return $"Spares: {string.Join(", ", names)}.";
-        }
-
-        foreach (AutomaticChange change in Changes)
-        {
-            yield return $"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}.";
         }
     }
 }

@@ -47,6 +47,7 @@ internal static class MemberCommands
                     "How long to wait for the replacement to finish before exiting with code 5; 0s means no limit")),
             ReplaceAsync),
         MemberStatusCommand.Command,
+        .. SpareCommands.All,
     ];
 
     private static FlagSet PeerUrls(FlagSet flags) =>

@@ -33,12 +33,18 @@ internal static class MemberStatusCommand
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
         Printer printer = context.Printer;
+        bool isForPeople = context.Format is "simple" or "table";
+        if (isForPeople)
+        {
+            IEnumerable<string> advice = verdict.Concerns.Select(each => $"{each}").Concat(verdict.Placement.DescribeObstacles());
+            printer.Line($"The cluster {verdict.Summary}.{string.Concat(advice.Select(each => $"\n- {each}"))}\n");
+        }
+
         printer.Print(null, () => printer.Write(TableOf(verdict).ToColumns()), json => WriteJson(json, verdict, context.IsHex),
             () => PrintFields(printer, verdict), () => TableOf(verdict));
-        if (context.Format is "simple" or "table")
+        if (isForPeople && verdict.Placement.Describe().ToArray() is [_, ..] sentences)
         {
-            printer.Line($"\nThe cluster {verdict.Summary}.{string.Concat(verdict.Concerns.Select(each => $"\n- {each}"))}");
-            printer.Write(string.Concat(verdict.Placement.Describe().Select(sentence => $"{sentence}\n")));
+            printer.Line($"\n{string.Join('\n', sentences)}");
         }
 
         return verdict switch
@@ -74,10 +80,23 @@ internal static class MemberStatusCommand
 
     private static Table TableOf(ClusterVerdict verdict)
     {
-        var table = new Table(s_columns);
+        Spare[] spares = verdict.Placement.Spares;
+        bool hasZones = verdict.Members.Any(member => member.Zone.Length > 0) || spares.Any(spare => spare.Zone.Length > 0);
+        bool hasPriorities = verdict.Members.Any(member => member.Report.LeaderPriority != 0);
+        string[] Row(IEnumerable<string> cells, string zone, string priority) => [.. cells
+            .Concat(hasZones ? [zone.Length > 0 ? Placement.Printable(zone) : Unknown] : [])
+            .Concat(hasPriorities ? [priority] : [])];
+
+        var table = new Table(Row(s_columns, "Zone", "Priority"));
         foreach (MemberObservation member in verdict.Members)
         {
-            table.Add(Cells(member));
+            table.Add(Row(Cells(member), member.Zone, member.IsUp ? $"{member.Report.LeaderPriority}" : Unknown));
+        }
+
+        foreach (Spare spare in spares)
+        {
+            string[] known = [Placement.Printable(spare.Name), Unknown, "spare", Placement.StateOf(spare)];
+            table.Add(Row(known.Concat(Enumerable.Repeat(Unknown, s_columns.Length - known.Length)), spare.Zone, Unknown));
         }
 
         return table;
@@ -127,6 +146,11 @@ internal static class MemberStatusCommand
 
     private static void WriteJson(JsonWriter json, Placement placement)
     {
+        if (placement.PauseMs > 0)
+        {
+            json.Name("pauseMs").Raw($"{placement.PauseMs}");
+        }
+
         if (placement.CriticalZones is { } zones)
         {
             json.Name("criticalZones").Array(zones, zone => json.Text(zone));
@@ -138,6 +162,8 @@ internal static class MemberStatusCommand
             {
                 json.Name("name").Text(spare.Name);
                 json.OptionalText("zone", spare.Zone);
+                json.Name("state").Text(Placement.StateOf(spare));
+                json.OptionalText("reason", spare.Obstacle.Length > 0 ? spare.Obstacle : spare.Doubt);
             }));
         }
 
@@ -155,7 +181,8 @@ internal static class MemberStatusCommand
     {
         printer.QuotedField("Summary", verdict.Summary);
         printer.Field("FailureTolerance", verdict.FailureTolerance);
-        verdict.Placement.Describe().ToList().ForEach(sentence => printer.QuotedField("Placement", sentence));
+        verdict.Placement.DescribeObstacles().Concat(verdict.Placement.Describe()).ToList()
+            .ForEach(sentence => printer.QuotedField("Placement", sentence));
         foreach (MemberObservation member in verdict.Members)
         {
             printer.Line("");

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Decision = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
@@ -15,8 +16,59 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     /// <summary>A learner without a place stays this long, because an operator may have added it, and promote it.</summary>
     private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(15);
 
+    private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(30);
+
     private readonly SpareCopy _copy = SpareCopy.In(options);
+    private readonly HostRun _run = settings.Run ?? new HostRun(options.Time);
+    private (SpareOfferRequest Offer, MemberListing Listing, List<MemberListing> Answers, long At)? _idle;
     private long? _needlessSince;
+    private bool _isPaused;
+
+    /// <summary>The result of the last checks, which the next offer reports.</summary>
+    public Fitness Fitness { get; set; } = new();
+
+    /// <summary>Whether all voters can tell an idle offer from a checked one.</summary>
+    public bool MayIdle { get; set; }
+
+    /// <summary>
+    /// Repeats the last offer if there was no place for it, with one call at each voter. Throws a <see cref="WaitException"/>
+    /// if nothing has changed, and returns if it is time for a look at the cluster and for the checks.
+    /// </summary>
+    public async Task IdleAsync(CancellationToken cancellation)
+    {
+        if (_idle is not { } idle)
+        {
+            return;
+        }
+
+        _idle = null;
+        SpareOfferRequest offer = idle.Offer.Clone();
+        (offer.Spare, offer.IdleVotersDigest) = (Describe(), Succession.DigestOf(idle.Listing.Members));
+        if (options.Time.GetElapsedTime(idle.At) < s_checkInterval
+            && await AskVotersAsync(offer, idle.Listing, idle.Answers, cancellation).ConfigureAwait(false)
+                is { Outcome: Decision.NoPlace } decision)
+        {
+            _idle = idle;
+            throw WaitException.AsSpare(decision.Reason);
+        }
+    }
+
+    /// <summary>Lets status list this spare with the check that it fails.</summary>
+    public async Task ReportAsync(WaitException failed, MemberListing listing, List<MemberListing> answers,
+        CancellationToken cancellation)
+    {
+        const int MaxLength = 600;
+        Fitness = new Fitness(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
+        try
+        {
+            var offer = new SpareOfferRequest { Spare = Describe(), ClusterId = listing.ClusterId };
+            await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
+        }
+        catch (WaitException)
+        {
+            // The caller logs the failed check, which says more.
+        }
+    }
 
     /// <summary>Called before a member removes its former id, so that a cluster above --voters does not shrink.</summary>
     public void KeepSize(MemberListing listing)
@@ -43,21 +95,16 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
 
         var offer = new SpareOfferRequest
         {
-            Spare = new Spare
-            {
-                Name = options.Name,
-                Zone = options.Zone,
-                PeerUrls = { options.PeerUrls },
-                ClientUrls = { options.ClientUrls },
-                Voters = Math.Max(settings.Voters, _copy.FormerVoters),
-                ReplaceDeadAfterMs = (long)settings.ReplaceDeadAfter.TotalMilliseconds,
-            },
+            Spare = Describe(),
             ClusterId = listing.ClusterId,
             LearnerId = learner,
             Withdraws = learner != 0 && _needlessSince is { } since && options.Time.GetElapsedTime(since) >= s_grace,
         };
         SpareOfferResponse? decision = await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
-        if (decision is null && await HasVacancyAsync(finder, listing, offer, cancellation).ConfigureAwait(false))
+        _idle = MayIdle && learner == 0 && decision is { Outcome: Decision.NoPlace }
+            ? (offer, listing, answers, options.Time.GetTimestamp()) : null;
+        if (decision is null && !_isPaused && !_run.IsDrained
+            && await HasVacancyAsync(finder, listing, offer, cancellation).ConfigureAwait(false))
         {
             return false;
         }
@@ -95,6 +142,23 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         return voters + ahead.Count(each => each?.Report is { IsSpare: true }) < offer.Spare.Voters;
     }
 
+    private Spare Describe()
+    {
+        string obstacle = _run.IsDrained ? Placement.Drained : Fitness.Obstacle;
+        return new Spare
+        {
+            Name = options.Name,
+            Zone = options.Zone,
+            PeerUrls = { options.PeerUrls },
+            ClientUrls = { options.ClientUrls },
+            Voters = obstacle.Length > 0 ? 0 : Math.Max(settings.Voters, _copy.FormerVoters),
+            ReplaceDeadAfterMs = obstacle.Length > 0 ? 0 : (long)settings.ReplaceDeadAfter.TotalMilliseconds,
+            Obstacle = obstacle,
+            Doubt = Fitness.Doubt,
+            UptimeMs = (long)_run.Uptime.TotalMilliseconds,
+        };
+    }
+
     /// <summary>Returns the leader's response; null if that seems to be a member that knows no spares.</summary>
     private async Task<SpareOfferResponse?> AskVotersAsync(SpareOfferRequest offer, MemberListing listing,
         List<MemberListing> answers, CancellationToken cancellation)
@@ -106,9 +170,12 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
             .Select(endpoint =>
                 Outcome<SpareOfferResponse>.OfAsync(endpoint, at => network.OfferAsync(at, offer, cancellation)))];
         List<Outcome<SpareOfferResponse>> failures = [];
+        _isPaused = false;
         while (asked.Count > 0)
         {
             Outcome<SpareOfferResponse> outcome = await asked.TakeFirstAsync().ConfigureAwait(false);
+            _run.IsDrained |= outcome.Answer is { IsDrained: true };
+            _isPaused |= outcome.Answer is { IsPaused: true };
             if (outcome.Answer is { Outcome: not Decision.NotLeader } decision)
             {
                 return decision;

@@ -119,6 +119,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             {
                 faults.Add($"{voter.Label}: {transport.LastFailureOf(voter.PeerUrls) ?? "no response from this cluster"}");
             }
+            else if (answer.IsFromPeerOf(voter.Id))
+            {
+                faults.Add($"{voter.Label}: another member responds at its address");
+            }
             else if (Describe(answer.Members) == Describe(listing.Members))
             {
                 agreeing.Add((voter, answer));

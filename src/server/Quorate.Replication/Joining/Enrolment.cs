@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -15,15 +16,22 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
     private static readonly Version s_oldest = new(3, 4);
 
+    /// <summary>A member whose disk seems too small tries anyway after this time.</summary>
+    private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
+
     private readonly Preflight _preflight = new(settings, options, network);
     private readonly LearnerClaim _claim = new(options);
     private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
 
     /// <summary>Whether this member has had an id beside its namesake, to which an operator must have agreed.</summary>
     private bool _mayShareName;
+    private long? _doubtedSince;
 
     /// <summary>The id of a learner that is listed as not started, but has run at this URL before; 0 for none.</summary>
     public ulong SpentId { get; init; }
+
+    /// <inheritdoc cref="Candidacy.IdleAsync"/>
+    public Task IdleAsync(CancellationToken cancellation) => _candidacy?.IdleAsync(cancellation) ?? Task.CompletedTask;
 
     /// <summary>Takes one step. Returns the options for the first start if that is the next step; otherwise null.</summary>
     /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
@@ -47,25 +55,16 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         }
 
         bool isUnused = own is { IsLearner: true, IsStarted: false } && own.Id != SpentId;
-        if (own is null && _claim.IsPausing)
+        try
         {
-            throw new WaitException(WaitsForCall,
-                $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
+            start = await CheckAsync(finder, listing, own, cancellation).ConfigureAwait(false);
+        }
+        catch (WaitException failed) when (own is null && _candidacy is not null)
+        {
+            await _candidacy.ReportAsync(failed, listing, answers, cancellation).ConfigureAwait(false);
+            throw;
         }
 
-        if (_candidacy is null)
-        {
-            CheckTurn(listing);
-        }
-
-        List<(ClusterMember Voter, RemoteCluster Answer)> voters =
-            await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
-        if (options.FencesSiblings)
-        {
-            new SiblingDirectories(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
-        }
-
-        start = await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
         (string, object?) cluster = ("cluster-id", listing.ClusterId.ToString("x"));
         if (own is null)
         {
@@ -104,6 +103,67 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
             ("compat-version", start.CompatVersion.ToString(2)));
         return start;
+    }
+
+    /// <summary>Throws if this member must not take its next step. Returns the options for a first start.</summary>
+    private async Task<MemberOptions> CheckAsync(ClusterFinder finder, MemberListing listing, ClusterMember? own,
+        CancellationToken cancellation)
+    {
+        if (own is null && _claim.IsPausing)
+        {
+            throw new WaitException(WaitsForCall,
+                $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
+        }
+
+        if (_candidacy is null)
+        {
+            CheckTurn(listing);
+        }
+
+        List<(ClusterMember Voter, RemoteCluster Answer)> voters =
+            await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
+        if (options.FencesSiblings)
+        {
+            new SiblingDirectories(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
+        }
+
+        if (own is null)
+        {
+            CheckFitness([.. voters.Select(each => each.Answer)]);
+            _candidacy?.MayIdle = voters.Count(each => each.Answer.Report is { KnowsHandovers: true })
+                == listing.Members.Count(member => !member.IsLearner);
+        }
+
+        return await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
+    }
+
+    private void CheckFitness(RemoteCluster[] voters)
+    {
+        var fitness = Fitness.Of(Quota.Of(options.QuotaBackendBytes), FindFreeSpace(),
+            new HeapPlan(options.HeapLimit, options.MemoryBytes).IdleDataLimit, voters.Select(voter => voter.Report));
+        _candidacy?.Fitness = fitness;
+        if (fitness.Obstacle.Length > 0)
+        {
+            throw WaitException.ForOperator("this member would stop the writes of its cluster", fitness.Obstacle, remedy: null);
+        }
+
+        if (_candidacy is null && fitness.Doubt.Length > 0
+            && options.Time.GetElapsedTime(_doubtedSince ??= options.Time.GetTimestamp()) < s_doubtTime)
+        {
+            throw new WaitException("waiting for disk space", fitness.Doubt, "free some space; after a minute, it tries anyway");
+        }
+    }
+
+    private long FindFreeSpace()
+    {
+        try
+        {
+            return options.Files.FreeSpace(options.DataDirectory);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return long.MaxValue;
+        }
     }
 
     /// <summary>

@@ -27,4 +27,7 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 
     /// <summary>The directory as this start first found it, before any wait for DNS. Null if it had a log.</summary>
     public EmptyDirectory? EmptyDirectory { get; init; }
+
+    /// <summary>Null if the process begins with this start.</summary>
+    public HostRun? Run { get; init; }
 }

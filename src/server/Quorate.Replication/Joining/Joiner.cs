@@ -101,12 +101,12 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <summary>
     /// A learner can acknowledge entries before the cluster lists it as started. If it then loses its disk and takes its id
     /// again, it fails before it has applied anything. This deletes what such a member has written, and returns its id, for
-    /// <see cref="SpentId"/> of the next start. So it does for a spare that was removed before it voted. For any other member
-    /// that has stopped, it does nothing and returns 0.
+    /// <see cref="SpentId"/> of the next start. So it does for a spare that was removed before it voted, and for a voter that
+    /// has handed its seat over. For any other member that has stopped, it does nothing and returns 0.
     /// </summary>
     public static ulong DiscardIfSpent(Member stopped)
     {
-        if (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped))
+        if (stopped.HasHandedOver || (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped)))
         {
             SpareCopy.In(stopped.Options).Discard();
             return stopped.Id;
@@ -200,6 +200,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private async Task<MemberOptions?> StepAsync(Enrolment enrolment, CancellationToken cancellation)
     {
         _directory!.Check();
+        await enrolment.IdleAsync(cancellation).ConfigureAwait(false);
         (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
         if (answers.Count == 0)

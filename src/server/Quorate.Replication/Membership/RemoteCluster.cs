@@ -50,4 +50,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
 
     /// <summary>Whether the reporting member belongs to a cluster with this id and lineage, as far as one can tell.</summary>
     internal bool IsOf(ulong clusterId, Lineage? lineage) => ClusterId == clusterId && !Lineage.Differ(Lineage, lineage);
+
+    /// <summary>
+    /// Whether the response is from another member than this one, whose address it has got. A member reports its contacts with
+    /// all members but itself. Go etcd does not, so nobody can tell.
+    /// </summary>
+    internal bool IsFromPeerOf(ulong id) => Report?.Contacts.Any(contact => contact.MemberId == id) == true;
 }

@@ -25,6 +25,7 @@ internal static class LocalVerdict
                 local.PeerReports.ConditionOf(member.Id) ?? ConditionOf(local, member))
             {
                 IsLeader = member.Id == leader,
+                Zone = local.PeerReports.LastZoneOf(member.Id),
                 LastContact = member.Id == local.Id ? TimeSpan.Zero : local.Transport.SinceLastContact(member.Id),
             }.With(member.Id == local.Id ? Report(local, stores, stalls) : local.PeerReports.ReportOf(member.Id));
     }
@@ -51,6 +52,10 @@ internal static class LocalVerdict
         ElectionTimeoutMs = (long)local.Options.ElectionTimeout.TotalMilliseconds,
         StaysLearner = local.Options.StaysLearner,
         IsSpare = local.Options.CanBeSpare && local.IsLearner,
+        CanBeSpare = local.Options.CanBeSpare,
+        KnowsHandovers = true,
+        DatabaseBytes = stores.Backend.QuotaSize,
+        PauseMs = (long)PauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()).TotalMilliseconds,
         Spares = { local.Spares.All },
         Changes = { local.Changes.Recent },
         IsCommitStalled = stalls.Any(stall => stall.Task == Stall.Commit),
@@ -71,6 +76,7 @@ internal static class LocalVerdict
                 IsConnected = local.IsConnected(peer.Id),
                 SilenceMs = (long?)local.Transport.SinceLastContact(peer.Id)?.TotalMilliseconds ?? -1,
                 QuorumSilenceMs = (long)local.Silence.Of(peer.Id).TotalMilliseconds,
+                Zone = local.IsConnected(peer.Id) ? "" : local.PeerReports.LastZoneOf(peer.Id),
                 DialError = local.IsConnected(peer.Id) ? ""
                     : string.Concat((local.Transport.LastFailureOf(peer.PeerUrls) ?? "").Take(MaxErrorLength)),
                 IsTlsRefused = !local.IsConnected(peer.Id) && local.Transport.WasTlsRefused(peer.PeerUrls),

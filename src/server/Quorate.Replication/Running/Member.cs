@@ -159,6 +159,11 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     Task<SpareOfferResponse> IMember.TakeOfferAsync(SpareOfferRequest offer) => _parts.SpareOffers.TakeAsync(offer);
 
+    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.Drains.TakeAsync(request);
+
+    /// <inheritdoc cref="Quorate.Replication.Upkeep.Removal.HasHandedOver"/>
+    internal bool HasHandedOver => _parts.Removal.HasHandedOver;
+
     /// <summary>Whether a forced recovery has removed this member.</summary>
     internal bool IsReplaced => _parts.Removal.IsReplaced;
 

@@ -48,7 +48,9 @@ internal sealed class MemberParts
         var loop = new MemberLoop(local, node, LoopOwner, batcher, writer, applier);
         Workers = new MemberWorkers(local, loop, writer, applier, committer);
         Peers = new PeerConnections(local, Admission);
-        SpareOffers = new SpareOffers(local, Proposer, Reads, MembershipRequests);
+        var seats = new SeatChanges(local, Proposer);
+        SpareOffers = new SpareOffers(local, seats, Reads, MembershipRequests, stores);
+        Drains = new Drains(local, seats, Reads);
         Leadership = new LeadershipTransfer(local);
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
         Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer);
@@ -59,6 +61,7 @@ internal sealed class MemberParts
         // By these events, a part reaches one that was created after it.
         local.Lifetime.Close = CloseAsync;
         local.Disk.Filled += NoSpaceAlarm.CheckDisk;
+        TickTasks.Ticked += new HandoverCompletion(local, seats).Tick;
         stores.Cluster.Changed += Peers.Update;
         stores.Backend.Damaged += error => local.Lifetime.Fail("database", error);
         foreach (Worker worker in Workers.All)
@@ -84,6 +87,8 @@ internal sealed class MemberParts
     public MembershipRequests MembershipRequests { get; }
 
     public SpareOffers SpareOffers { get; }
+
+    public Drains Drains { get; }
 
     public LeadershipTransfer Leadership { get; }
 

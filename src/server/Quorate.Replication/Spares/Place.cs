@@ -9,4 +9,10 @@ internal sealed record Place(bool IsFree, string Reason, ClusterMember? Silent =
 {
     /// <summary>The time until the silent voter may be replaced; null if waiting does not lead to that.</summary>
     public TimeSpan? Remaining { get; init; }
+
+    /// <summary>The running voter whose place it is. It stays until its successor votes.</summary>
+    public ClusterMember? Leaving { get; init; }
+
+    /// <summary>Whether the place is free only for the sake of the spread over the zones.</summary>
+    public bool IsForSpread { get; init; }
 }

@@ -1,6 +1,8 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
@@ -8,21 +10,37 @@ using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 namespace Quorate.Replication.Spares;
 
 /// <summary>
-/// Responds to the offers of spares. The leader changes the members only during an offer, so nothing happens while the spares are
-/// stopped. It keeps no plan: each step follows from the list of members, and is proposed only while that list is current.
+/// Responds to the offers of spares. The leader begins a change only during an offer, so nothing happens without a spare.
+/// It keeps no plan: each step follows from the list of members, and is proposed only while that list is current.
 /// </summary>
-internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBarrier reads, MembershipRequests members)
+internal sealed class SpareOffers(MemberContext local, SeatChanges changes, ReadBarrier reads, MembershipRequests members,
+    ReplicatedState stores)
 {
     /// <summary>A spare in a zone that has a voter gives the others this long to offer themselves.</summary>
     private static readonly TimeSpan s_headStart = TimeSpan.FromSeconds(4);
 
     private readonly PromotionCheck _promotion = new(local, reads);
+    private readonly CopyWatch _copy = new(local);
+    private (int Count, long Last) _spreads;
     private int _isBusy;
+
+    private bool IsPaused => PauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
+
+    /// <summary>The moves for the spread that this member has begun since the last day without one.</summary>
+    private int RecentSpreads => local.Options.Time.GetElapsedTime(_spreads.Last).TotalDays < 1 ? _spreads.Count : 0;
 
     /// <summary>It cannot be cancelled, so that a promotion follows its removal also if the spare has hung up.</summary>
     public async Task<SpareOfferResponse> TakeAsync(SpareOfferRequest offer)
     {
         TimeSpan waited = local.Spares.Note(offer.Spare);
+        Spare spare = local.Spares.Annotate(offer.Spare);
+        SpareOfferResponse response = await TakeTurnAsync(offer, spare, waited).ConfigureAwait(false);
+        (response.IsDrained, response.IsPaused) = (spare.Obstacle == Placement.Drained, IsPaused);
+        return response;
+    }
+
+    private async Task<SpareOfferResponse> TakeTurnAsync(SpareOfferRequest offer, Spare spare, TimeSpan waited)
+    {
         if (!local.IsLeader)
         {
             return new SpareOfferResponse { Outcome = Outcome.NotLeader };
@@ -35,7 +53,7 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
 
         try
         {
-            return await DecideAsync(offer, waited).ConfigureAwait(false);
+            return await DecideAsync(offer, spare, waited).ConfigureAwait(false);
         }
         catch (EtcdException error)
         {
@@ -53,35 +71,44 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
 
     private static SpareOfferResponse Wait(string reason) => new() { Outcome = Outcome.Wait, Reason = reason };
 
-    private async Task<SpareOfferResponse> DecideAsync(SpareOfferRequest offer, TimeSpan waited)
+    private async Task<SpareOfferResponse> DecideAsync(SpareOfferRequest offer, Spare spare, TimeSpan waited)
     {
-        (ClusterView view, Spare spare) = (local.Cluster, offer.Spare);
+        (ClusterView view, long begun) = (local.Cluster, local.Options.Time.GetTimestamp());
+        bool IsWilling() => local.Spares.Annotate(spare, local.Options.Time.GetElapsedTime(begun)).Obstacle.Length == 0;
         ClusterMember? learner = view.Sorted.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
-        if ((learner?.Id ?? 0) != offer.LearnerId || learner is { IsLearner: false })
+        if ((learner?.Id ?? 0) != offer.LearnerId || learner is { IsLearner: false }
+            || (offer.IdleVotersDigest != 0 && offer.IdleVotersDigest != Succession.DigestOf(view.Voters)))
         {
             return Wait("the members have changed");
         }
 
-        (PlaceFinder finder, Place place) = await FindPlaceAsync(view, spare).ConfigureAwait(false);
+        (PlaceFinder finder, Place place) = await FindPlaceAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
         Announce(place, spare, isCopying: learner is not null);
-        if (!place.IsFree && (learner is null || !offer.Withdraws))
+
+        // A learner whose id is for another seat than the one that is free must start again.
+        if (!place.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
         {
             return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = place.Reason };
         }
 
+        if (offer.IdleVotersDigest != 0)
+        {
+            return Wait("there may be a place");
+        }
+
         if (learner is not null)
         {
-            await (place.IsFree ? SeatAsync(view, learner, spare, place)
-                : RemoveAsync(view, learner, $"it is not needed: {place.Reason}", () => true)).ConfigureAwait(false);
+            await (place.IsFree ? SeatAsync(view, learner, spare, place, finder, IsWilling)
+                : changes.RemoveAsync(view, learner, $"it is not needed: {place.Reason}", () => true)).ConfigureAwait(false);
         }
-        else if (FindBetter(finder, spare, waited) is { } better)
+        else if (FindBetter(finder, spare, place, waited) is { } better)
         {
             return Wait(better);
         }
         else if (await MakeRoomAsync(view, spare).ConfigureAwait(false) is { } obstacle)
         {
             Announce(place with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
-            local.Findings.Report("vacancy", place.Silent is not null || waited < SpareList.Lifetime ? []
+            local.Findings.Report("vacancy", (place.Silent ?? place.Leaving) is not null || waited < SpareList.Lifetime ? []
                 : [new Concern(ConcernKind.JoinWaits, 0, $"Spares wait to fill a vacancy, because {obstacle}")],
                 _ => local.IsLeader && ReferenceEquals(local.Cluster, view) && local.Spares.All.Length > 0);
             return Wait(obstacle);
@@ -89,7 +116,10 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
         else
         {
             ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
-            await ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id, added.ToJson(), () => true).ConfigureAwait(false);
+            added = place.Leaving is null ? added : added with { Id = Succession.IdAfter(view, place.Leaving.Id, added.Id) };
+            await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id, added.ToJson(), IsWilling)
+                .ConfigureAwait(false);
+            _spreads = place.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
             local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {place.Reason}");
             Announce(place, spare, isCopying: true);
         }
@@ -98,53 +128,81 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
     }
 
     /// <summary>The last reports show that there is no place. That there is one, only fresh reports show.</summary>
-    private async Task<(PlaceFinder, Place)> FindPlaceAsync(ClusterView view, Spare spare)
+    private async Task<(PlaceFinder, Place)> FindPlaceAsync(ClusterView view, Spare spare, ulong learner, TimeSpan waited)
     {
-        var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf);
-        if (finder.Find(spare) is { IsFree: false } none)
+        // The time doubles with each move for the spread, so that a zone that comes and goes causes only a few.
+        Place Find(PlaceFinder judge) => judge.Find(spare, learner) switch
+        {
+            { IsForSpread: true } when learner == 0 && waited / Math.Pow(2, RecentSpreads) < PlaceFinder.PatienceOf(spare) =>
+                new Place(IsFree: false, "it evens out the zones once it has been stable for long enough"),
+            var found => found,
+        };
+
+        var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf, IsPaused);
+        if (Find(finder) is { IsFree: false } none)
         {
             return (finder, none);
         }
 
         PeerAnswer[] answers = [.. (await local.AskOthersAsync(view.Voters, local.Ending).ConfigureAwait(false))
             .Where(answer => answer.IsOurs)];
-        finder = new PlaceFinder(local, view, id => Array.Find(answers, answer => answer.Member.Id == id)?.Cluster!.Report);
-        Place place = finder.Find(spare);
+        finder = new PlaceFinder(local, view, id => Array.Find(answers, answer => answer.Member.Id == id)?.Cluster!.Report,
+            IsPaused);
+        Place place = Find(finder);
         return (finder, answers.Any(answer => answer.Member == place.Silent)
             ? new Place(IsFree: false, $"{place.Silent!.Label} responds at its peer URL", place.Silent) : place);
     }
 
     /// <summary>Returns why another spare goes first; null if none does.</summary>
-    private string? FindBetter(PlaceFinder finder, Spare spare, TimeSpan waited) =>
-        Array.Find(local.Spares.All, other => finder.CrowdOf(other) < finder.CrowdOf(spare) && finder.Find(other).IsFree) switch
+    private string? FindBetter(PlaceFinder finder, Spare spare, Place place, TimeSpan waited)
+    {
+        (bool, int) rank = finder.RankOf(spare, place);
+        bool IsBetter(Spare other) => finder.Find(other) is { IsFree: true } free && free.IsForSpread == place.IsForSpread
+            && finder.RankOf(other, free).CompareTo(rank) < 0;
+        return Array.Find(local.Spares.All, IsBetter) switch
         {
-            { } better => $"{better.Name} spreads the voters better",
-            _ when finder.CrowdOf(spare) > 0 && waited < s_headStart => "a spare in another zone may still offer itself",
+            { } better => $"{better.Name} is fitter, or spreads the voters better",
+            _ when rank != (false, 0) && waited < s_headStart => "a better spare may still offer itself",
             _ => null,
         };
+    }
 
     /// <summary>Returns why no learner can be added now; null if one can. It removes a dead one that is in the way.</summary>
     private async Task<string?> MakeRoomAsync(ClusterView view, Spare spare)
     {
         ClusterMember[] learners = [.. view.Sorted.Where(member => member.IsLearner)];
-        bool IsDead(ClusterMember learner) => local.Silence.Of(learner.Id) >= PlaceFinder.PatienceOf(spare);
+        bool IsDead(ClusterMember learner) => local.Silence.Of(learner.Id) >= PatienceWith(learner, view, spare);
         bool isFull = learners.Length >= Math.Max(local.Options.MaxLearners, 1);
         if (isFull && Array.Find(learners, IsDead) is { } dead)
         {
             string silence = Placement.Text(local.Silence.Of(dead.Id));
-            await RemoveAsync(view, dead, $"it was silent for {silence}, and kept spares out", () => IsDead(dead))
+            await changes.RemoveAsync(view, dead, $"it was silent for {silence}, and kept spares out", () => IsDead(dead))
                 .ConfigureAwait(false);
             return "a dead learner was in the way";
         }
 
         if (Array.Find(learners, learner => !IsDead(learner) && MayBeJoining(learner)) is { } joining)
         {
-            return $"{joining.Label} is joining first";
+            if (spare.Doubt.Length > 0
+                || !await _copy.IsStalledAsync(joining, PatienceWith(joining, view, spare), stores.Backend.Size)
+                    .ConfigureAwait(false))
+            {
+                return $"{joining.Label} is joining first";
+            }
+
+            local.Spares.NoteStall(joining);
+            await changes.RemoveAsync(view, joining, "its copy made no progress", () => true).ConfigureAwait(false);
+            return "a stalled learner was in the way";
         }
 
         return isFull ? "the learners use up --max-learners; remove one, or raise it on all members"
             : PromotionCheck.CheckNoneDisputed(view)?.Message;
     }
+
+    /// <summary>A host that is being drained cannot wait long for a successor that has failed.</summary>
+    private static TimeSpan PatienceWith(ClusterMember learner, ClusterView view, Spare spare) =>
+        Succession.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
+            ? SpareList.Lifetime : PlaceFinder.PatienceOf(spare);
 
     /// <summary>A learner that runs Quorate and has not reported yet may be a spare.</summary>
     private bool MayBeJoining(ClusterMember learner) => !local.IsConnected(learner.Id)
@@ -153,9 +211,11 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
             || (local.PeerReports.ReportOf(learner.Id)?.IsSpare ?? local.Transport.HonoursProposalTerms(learner.Id));
 
     /// <summary>
-    /// Gives a learner its place. The removal comes first: with one voter more, the quorum would depend on the newcomer.
+    /// Gives a learner its place. A dead voter is removed first: with one voter more, the quorum would depend on the newcomer.
+    /// A running one is left to <see cref="HandoverCompletion"/>: with one voter less, the cluster would tolerate less.
     /// </summary>
-    private async Task SeatAsync(ClusterView view, ClusterMember learner, Spare spare, Place place)
+    private async Task SeatAsync(ClusterView view, ClusterMember learner, Spare spare, Place place, PlaceFinder finder,
+        Func<bool> isWilling)
     {
         if (await _promotion.FindRefusalAsync(learner.Id, local.Ending).ConfigureAwait(false) is { } notReady)
         {
@@ -164,26 +224,20 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
 
         if (place.Silent is { } dead)
         {
-            await RemoveAsync(view, dead, $"it was silent for {Placement.Text(local.Silence.Of(dead.Id))}",
-                () => local.Silence.Of(dead.Id) >= PlaceFinder.PatienceOf(spare) && local.IsConnected(learner.Id))
+            await changes.RemoveAsync(view, dead, $"it was silent for {Placement.Text(local.Silence.Of(dead.Id))}",
+                () => local.Silence.Of(dead.Id) >= finder.PatienceWith(dead, spare) && local.IsConnected(learner.Id)
+                    && isWilling())
                 .ConfigureAwait(false);
             view = local.Cluster;
         }
 
         byte[] promotion = new ClusterMember(learner.Id, [], "", [], false).ToJson(isPromotion: true);
-        await ProposeAsync(view, ConfChangeType.AddNode, learner.Id, promotion, () => view.Voters.Length < spare.Voters)
+        await changes.ProposeAsync(view, ConfChangeType.AddNode, learner.Id, promotion, () => isWilling()
+                && (place.Leaving is null ? view.Voters.Length < spare.Voters
+                    : local.IsConnected(learner.Id) && QuorumRules.CheckPromote(view, local.IsConnected) is null))
             .ConfigureAwait(false);
         local.Changes.Record("MemberPromote", $"promoted {spare.Name}, because {place.Reason}");
     }
-
-    private async Task RemoveAsync(ClusterView view, ClusterMember member, string reason, Func<bool> holds)
-    {
-        await ProposeAsync(view, ConfChangeType.RemoveNode, member.Id, default, holds).ConfigureAwait(false);
-        local.Changes.Record("MemberRemove", $"removed {member.Label}, because {reason}");
-    }
-
-    private Task ProposeAsync(ClusterView view, ConfChangeType type, ulong id, ReadOnlyMemory<byte> context, Func<bool> holds) =>
-        proposer.ProposeChangeAsync(type, id, context, local.Ending, () => ReferenceEquals(local.Cluster, view) && holds());
 
     /// <summary>Shows a pending replacement in status, for as long as a spare is there to make it.</summary>
     private void Announce(Place place, Spare spare, bool isCopying)
@@ -199,11 +253,11 @@ internal sealed class SpareOffers(MemberContext local, Proposer proposer, ReadBa
             { Remaining: null } => $"The spare {spare.Name} waits to replace {silent.Name}, because {place.Reason}",
             { IsFree: true } when isCopying => $"The spare {spare.Name} replaces {silent.Name} when it has copied the data",
             _ => $"A spare replaces {silent.Name} in {Placement.Text(place.Remaining.Value)}, unless it returns. To prevent "
-                + "that, stop all spares",
+                + "that, run `etcdctl member pause-spares 1h`",
         };
         local.Findings.ReplacementDue = place.Remaining;
         local.Findings.Report("replacement", [new Concern(ConcernKind.ReplacementPending, silent.Id, text)],
-            _ => local.IsLeader && local.Cluster.Members.ContainsKey(silent.Id) && !local.IsConnected(silent.Id)
+            _ => local.IsLeader && local.Cluster.Members.ContainsKey(silent.Id) && !local.IsConnected(silent.Id) && !IsPaused
                 && (local.Options.Time.GetElapsedTime(since) < SpareList.Lifetime
                     || (isCopying && local.Cluster.Sorted.Any(each => each.IsLearner && local.IsConnected(each.Id)))));
     }

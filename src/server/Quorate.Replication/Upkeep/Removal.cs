@@ -38,6 +38,12 @@ internal sealed class Removal(MemberContext local)
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
+    /// <summary>
+    /// Whether this member has --voters, and has left its seat to a successor. Its data is needless then: a majority of the
+    /// remaining voters has applied the removal, and so has every entry that this member has helped to commit.
+    /// </summary>
+    public bool HasHandedOver { get; private set; }
+
     /// <inheritdoc cref="_isReplaced"/>
     public bool IsReplaced => _isReplaced;
 
@@ -106,6 +112,14 @@ internal sealed class Removal(MemberContext local)
             }
 
             WasRemoved = true;
+            HasHandedOver =
+                isKnown && !_isReplaced && local.Options.CanBeSpare && Succession.HasSuccessor(local.Cluster, local.Id);
+            if (HasHandedOver)
+            {
+                local.Lifetime.BeginEnd(Reason);
+                return;
+            }
+
             string keepOut = local.Options.UsesJoin ? ". To keep it out, disable its service before you delete its data" : "";
             string goal = !local.Options.CanBeSpare ? "to let it in again"
                 : "if it was away, a spare has taken its place. To make this host a spare";

@@ -31,6 +31,9 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     private long _lastCheckpoint;
     private bool _mayFastForward;
 
+    /// <summary>Raised on the member loop at every tick.</summary>
+    public event Action? Ticked;
+
     public void Start()
     {
         _start = _lastExpiry = _lastVersionCheck = _lastDowngradeCheck = _lastCheckpoint = _time.GetTimestamp();
@@ -53,6 +56,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
         _publisher.PublishUnlessReady();
         FastForward();
         local.Silence.Tick();
+        Ticked?.Invoke();
         if (IsDue(ref _lastVersionCheck, s_versionInterval))
         {
             _storageVersion.Update();

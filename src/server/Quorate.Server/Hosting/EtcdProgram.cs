@@ -206,6 +206,12 @@ public static partial class EtcdProgram
 
             string reason = await server.Stopped.ConfigureAwait(false);
             await server.StopAsync().ConfigureAwait(false);
+            if (server.DiscardIfHandedOver())
+            {
+                log.Info("this member has handed its seat over; it has deleted its copy, and waits as a spare");
+                return null;
+            }
+
             if (server.WasRemoved)
             {
                 return 0;

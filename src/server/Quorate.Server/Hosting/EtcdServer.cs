@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Callers;
+using Quorate.Replication.Joining;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
@@ -156,6 +157,9 @@ public sealed partial class EtcdServer : IAsyncDisposable
     }
 
     public ValueTask DisposeAsync() => new(StopAsync());
+
+    /// <summary>After the end, deletes the data of a voter that has handed its seat over. Returns whether it has.</summary>
+    internal bool DiscardIfHandedOver() => _member.HasHandedOver && Joiner.DiscardIfSpent(_member) != 0;
 
     /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>
     internal async Task WaitUnlessStoppedAsync(Task part, CancellationToken cancellation)

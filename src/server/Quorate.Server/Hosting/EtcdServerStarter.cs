@@ -25,6 +25,8 @@ namespace Quorate.Server.Hosting;
 /// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
 internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
+    private readonly HostRun _run = new(TimeProvider.System);
+
     /// <summary>The flags with the addresses and ports that an earlier attempt has chosen.</summary>
     private EtcdOptions? _completed;
 
@@ -202,7 +204,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 throw;
             }
 
-            log.Warn(member.WasRemoved ? "this spare was removed before it voted; it has deleted its copy, and waits again"
+            log.Warn(member.WasRemoved ? "this member is not needed; it has deleted its copy, and waits as a spare"
                 : "this member has run before under its id, and has lost that data; starting again to get a new id");
             return null;
         }
@@ -266,6 +268,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
             EmptyDirectory = _empty,
+            Run = _run,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,

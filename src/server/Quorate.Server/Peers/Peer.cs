@@ -97,6 +97,9 @@ internal sealed class Peer : IAsyncDisposable
     public TimeSpan? SinceLastContact =>
         Volatile.Read(ref _lastContact) is not 0 and long stamp ? _transport.Time.GetElapsedTime(stamp) : null;
 
+    /// <summary>Called for a message that has arrived by POST. The peer is alive, even if this member cannot call it.</summary>
+    public void NoteContact() => Volatile.Write(ref _lastContact, _transport.Time.GetTimestamp() | 1);
+
     public void SetActive()
     {
         // Zero means "not connected", so the timestamp must not be zero.

@@ -38,6 +38,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
             return;
         }
 
+        transport.Find(message.From)?.NoteContact();
         handler.Receive(BoundProposals.FromWire(message));
         context.Response.StatusCode = 204;
     }

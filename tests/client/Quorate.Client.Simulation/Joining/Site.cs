@@ -14,6 +14,7 @@ internal sealed class Site
 
     private readonly Dictionary<Machine, string> _names = [];
     private readonly Dictionary<Machine, IReadOnlyList<Machine>> _lists = [];
+    private readonly Dictionary<Machine, HostRun> _runs = [];
     private readonly Random _random;
 
     public Site(World world)
@@ -84,6 +85,8 @@ internal sealed class Site
 
     public void Count(string what) => Counts[what] = Counts.GetValueOrDefault(what) + 1;
 
+    public string ZoneOf(Machine machine) => Voters > 0 && Founders.Count == 3 ? $"zone{machine.Number % 3}" : "";
+
     public string NameOf(Machine machine) => _names[machine];
 
     /// <summary>Adds the next host to the run, without starting it.</summary>
@@ -103,9 +106,11 @@ internal sealed class Site
         string[] urls = UsesCommonUrl ? [CommonUrl] : [.. Hosts.Select(host => host.ClientUrl)];
         _lists[machine] = Hosts;
         var network = new JoinNetwork(this, machine, new Random(_random.Next()));
-        var settings = new JoinSettings(urls) { Voters = Voters, ReplaceDeadAfter = SpareRun.Patience };
-        string zone = Voters > 0 && Founders.Count == 3 ? $"zone{machine.Number % 3}" : "";
-        options = options with { Name = _names[machine], Zone = zone };
+
+        // The real program starts again within its process after it has discarded its data.
+        HostRun run = _runs[machine] = spentId != 0 ? _runs[machine] : new HostRun(options.Time);
+        var settings = new JoinSettings(urls) { Voters = Voters, ReplaceDeadAfter = SpareRun.Patience, Run = run };
+        options = options with { Name = _names[machine], Zone = ZoneOf(machine) };
         return new Joiner(settings, options, network, transport) { SpentId = spentId };
     });
 

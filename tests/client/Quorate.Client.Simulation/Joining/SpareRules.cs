@@ -79,14 +79,24 @@ internal sealed class SpareRules
 
         foreach (ulong removed in _voters.Except(_members.Voters))
         {
+            if (_voters.Count > _site.Voters)
+            {
+                _site.Count("seats handed over");
+                _seated.Remove(removed);
+                continue;
+            }
+
             _site.Count("voters replaced by spares");
             World.Expect(_silent.Contains(removed), "a voter is removed too early", $"{removed:x}");
             World.Expect(_succeeded.Contains(removed), "a voter is removed without a successor", $"{removed:x}");
             World.Expect(_members.Voters.Count >= _site.Voters - 1, "the cluster shrinks", $"{removed:x}");
         }
 
+        // Only a drain, or a zone with several voters, justifies a successor beside its predecessor.
+        bool mayHandOver = _site.Leaving.Count > 0 || _site.Etcd.Machines.Where(host => _voters.Contains(host.Id ?? 0))
+            .CountBy(_site.ZoneOf).Any(zone => zone is { Key.Length: > 0, Value: > 1 });
         _voters = _members.Voters;
         _voters.ToList().ForEach(voter => _members.AllowRemoval(voter, () => true));
-        World.Expect(_voters.Count <= _site.Voters, "the cluster has too many voters", $"{_voters.Count}");
+        World.Expect(_voters.Count <= _site.Voters + (mayHandOver ? 1 : 0), "the cluster has too many voters", $"{_voters.Count}");
     }
 }

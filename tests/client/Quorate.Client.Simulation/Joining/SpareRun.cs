@@ -1,12 +1,13 @@
 using Quorate.Client.Simulation.Core;
+using Quorate.Protocol.Verdicts;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Client.Simulation.Joining;
 
 /// <summary>
-/// One simulation run in which all hosts have --voters and --replace-dead-after. Hosts are destroyed and created, and no operator
-/// changes the members. In the end, the cluster must have its voters again, with every acknowledged write.
+/// One simulation run in which all hosts have --voters and --replace-dead-after. Hosts are drained, destroyed and created, and
+/// zones fail. In the end, the cluster must have its voters again, with every acknowledged write.
 /// </summary>
 internal sealed class SpareRun : IRun
 {
@@ -73,7 +74,7 @@ internal sealed class SpareRun : IRun
 
     private async Task StrikeAsync(Machine voter, TimeSpan time)
     {
-        int fault = _random.Next(8);
+        int fault = _random.Next(12);
         World.Write("nemesis", $"fault {fault} at {voter.Name} for {time}");
         switch (fault)
         {
@@ -107,12 +108,62 @@ internal sealed class SpareRun : IRun
             case 5:
                 voter.Pause(time);
                 break;
+            case 6 or 7 when IsWhole:
+                // An instance refresh, of one or two hosts at a time.
+                Machine[] batch = [.. new[] { voter, _random.Pick(_site.Hosts) }.Take(_random.Pick(1, 1, 2)).Distinct()];
+                Array.ForEach(batch, _ => Create());
+                await DrainAsync(batch, 2 * Patience, host => Destroy(host, isReplaced: false));
+                break;
+            case 8 when IsWhole:
+                // The group shrinks by any host, or all its hosts reboot.
+                bool reboots = _random.Chance(0.4);
+                Machine[] ending = reboots ? [.. _site.Hosts] : [_random.Pick(_site.Hosts)];
+                await DrainAsync(ending, time / 2, reboots ? host => Restart(host, time / 2) : host => Destroy(host, false));
+                break;
+            case 9:
+                _site.Count("zone outages");
+                Machine[] zone = [.. _site.Hosts.Where(host => host.Number % 3 == voter.Number % 3)];
+                Array.ForEach(zone, host => Cut(host, _site.Etcd.Machines.Except(zone)));
+                await RunForAsync(time + (Patience / 2));
+                break;
             default:
                 Restart(voter, time + _random.Pick(TimeSpan.Zero, Patience));
                 break;
         }
 
         _site.Cluster.Network.HealAll();
+    }
+
+    /// <summary>Does what "member drain" does for each host, and ends each as soon as it may. The rest reboot.</summary>
+    private async Task DrainAsync(Machine[] hosts, TimeSpan limit, Action<Machine> end)
+    {
+        _site.Leaving.UnionWith(hosts);
+        var calls = hosts.ToDictionary(host => host, _ => new List<Task<DrainResponse>>());
+        bool Heard(Machine host, Func<DrainResponse, bool> says) =>
+            calls[host].Exists(call => call.IsCompletedSuccessfully && says(call.Result));
+        for (int ticks = 0; calls.Count > 0 && ticks * s_tick < limit; ticks++)
+        {
+            foreach (Machine host in hosts.Where(calls.ContainsKey))
+            {
+                if (Heard(host, response => response.Outcome == DrainResponse.Types.Outcome.Done))
+                {
+                    _site.Count("hosts drained");
+                    World.Expect(!_members.IsVoter(host), "a drain returns while its host votes", host.Name);
+                    calls.Remove(host);
+                    end(host);
+                }
+                else if (ticks % 5 == 0)
+                {
+                    var request = new DrainRequest { Name = _site.NameOf(host), WasKnown = Heard(host, each => each.IsKnown) };
+                    calls[host].AddRange(Voters.Where(each => each is { IsServing: true, IsPaused: false })
+                        .Select(each => each.Member!.DrainAsync(request)));
+                }
+            }
+
+            await RunForAsync(s_tick);
+        }
+
+        hosts.Where(host => !host.IsGone && host.IsUp).ToList().ForEach(host => Restart(host, _random.Seconds(0.2, 2)));
     }
 
     /// <summary>Strikes while a spare is taking a place.</summary>
@@ -140,7 +191,8 @@ internal sealed class SpareRun : IRun
         }
 
         // The learner of a destroyed spare stays until another spare needs its place.
-        return Voters.Count(host => host.IsServing) == _site.Voters && _site.Hosts.Except(Voters).All(host => host.Id is null);
+        return Voters.Count(host => host.IsServing) == _site.Voters && _members.Voters.Count == _site.Voters
+            && _site.Hosts.Except(Voters).All(host => host.Id is null);
     }
 
     private void Create()
@@ -151,14 +203,17 @@ internal sealed class SpareRun : IRun
         }
     }
 
-    private void Destroy(Machine host)
+    private void Destroy(Machine host, bool isReplaced = true)
     {
         if (!host.IsGone && _members.KeepsQuorumWithout(host) && ++_destroyed <= _site.Etcd.Machines.Count - _site.Voters)
         {
             _site.Count("hosts destroyed");
             _members.LoseDataOf(host);
             host.Retire();
-            World.Scheduler.After(_random.Seconds(0, 10), Create);
+            if (isReplaced || _site.Hosts.Count < _site.Voters)
+            {
+                World.Scheduler.After(_random.Seconds(0, 10), Create);
+            }
         }
     }
 
@@ -168,9 +223,11 @@ internal sealed class SpareRun : IRun
         World.Scheduler.After(after, host.StartIfDown);
     }
 
-    private void Isolate(Machine host)
+    private void Isolate(Machine host) => Cut(host, _site.Etcd.Machines.Where(other => other != host));
+
+    private void Cut(Machine host, IEnumerable<Machine> others)
     {
-        foreach (Machine other in _site.Etcd.Machines.Where(other => other != host))
+        foreach (Machine other in others)
         {
             _site.Cluster.Network.CutBothWays(host.Number, other.Number);
         }

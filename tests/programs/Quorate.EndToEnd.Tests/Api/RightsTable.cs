@@ -98,6 +98,7 @@ internal static class RightsTable
         ("quoratepb.Limits/LimitList", new Empty(), Right.User),
         ("quoratepb.Contacts/ContactList", new Empty(), Right.Login),
         ("quoratepb.Contacts/SpareOffer", new Empty(), Right.Root),
+        ("quoratepb.Contacts/Drain", new Empty(), Right.Root),
     ];
 
     /// <summary>The console's routes below /quorate/. Those without a body are read with GET. "aw==" is the key "k".</summary>

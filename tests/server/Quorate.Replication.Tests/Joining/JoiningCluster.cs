@@ -34,6 +34,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// </summary>
     public Task Delivery { get; set; } = Task.CompletedTask;
 
+    /// <summary>How often the members were listed.</summary>
+    public int Listings { get; set; }
+
     public Joiner this[VirtualMember machine] => _joiners[machine];
 
     /// <param name="settings">Null to use the first three machines as the --join URLs.</param>
@@ -85,6 +88,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
             CancellationToken cancellation)
         {
+            all.Listings++;
             Member member = all.HidesLists ? throw Unreachable() : Reach(endpoint);
             if (isLinearizable)
             {

@@ -19,6 +19,9 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public string PeerUrl { get; set; } = $"http://10.0.0.{number}:2380";
 
+    /// <summary>Another address at which it responds to questions.</summary>
+    public string? FurtherPeerUrl { get; set; }
+
     public string ClientUrl => $"http://10.0.0.{number}:2379";
 
     public SimulatedDisk Disk { get; set; } = new(number);
@@ -208,7 +211,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     private RemoteCluster? DescribeCluster(IReadOnlyList<string> peerUrls, TimeSpan timeout) =>
         cluster.Machines.FirstOrDefault(machine => machine.Member is not null && machine.IsConnected
-            && !machine.IgnoresQuestions && machine.QueryTime <= timeout && peerUrls.Contains(machine.PeerUrl))
+            && !machine.IgnoresQuestions && machine.QueryTime <= timeout
+            && peerUrls.Any(url => url == machine.PeerUrl || url == machine.FurtherPeerUrl))
             is { } found
             ? new RemoteCluster(found.Running.ClusterId,
                 [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],

@@ -36,4 +36,15 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
         return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
             : await services.Member.TakeOfferAsync(request).ConfigureAwait(false);
     }
+
+    public override async Task<DrainResponse> Drain(DrainRequest request, ServerCallContext context)
+    {
+        if (request.Name.Length is 0 or > MaxSpareBytes)
+        {
+            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of the host is invalid");
+        }
+
+        return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
+            : await services.Member.DrainAsync(request).ConfigureAwait(false);
+    }
 }

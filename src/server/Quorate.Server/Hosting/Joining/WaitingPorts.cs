@@ -26,6 +26,10 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     private WebApplication? _metrics;
     private EtcdUrl[] _unbound = [];
 
+    /// <summary>The loopback part of those unbound URLs that stand for all addresses.</summary>
+    private EtcdUrl[] _standIns = [];
+    private volatile bool _isSpare;
+
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
         var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
@@ -35,10 +39,14 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
         // Go's client takes the first address of a name that accepts its connection, and would stay at a spare.
         joiner.StandBy = async isSpare =>
         {
+            _isSpare = isSpare;
             if (_unbound.Length != (isSpare ? outward.Length : 0))
             {
                 await CloseAsync(Interlocked.Exchange(ref _clients, null)).ConfigureAwait(false);
                 Unbind(isSpare ? outward : []);
+                _standIns = [.. _unbound.Where(url => IsEverywhere(url) && clientUrls.Except(outward).All(each =>
+                    each.Port != url.Port)).Select(url => EtcdUrl.Parse($"{url.Scheme}://127.0.0.1:{url.Port}")).Distinct()];
+                sockets.Bind(_standIns);
                 await ServeClientsAsync().ConfigureAwait(false);
             }
         };
@@ -49,7 +57,8 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
                 .ConfigureAwait(false);
         }
 
-        async Task ServeClientsAsync() => _clients = clientUrls.Except(_unbound).ToArray() is not [_, ..] urls ? null
+        async Task ServeClientsAsync() => _clients =
+            clientUrls.Except(_unbound).Concat(_standIns).ToArray() is not [_, ..] urls ? null
             : await listeners.StartAsync(urls, ListenerKind.Interim, gate, application => application.Run(context =>
                 context.Request.Path == WaitingMember.Path ? AnswerFoundingAsync(context, joiner) : AnswerProbeAsync(context)))
                 .ConfigureAwait(false);
@@ -77,11 +86,21 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     private static EtcdUrl[] Outward(IEnumerable<EtcdUrl> urls) =>
         [.. urls.Where(url => BoundSockets.PlaceOf(url) is IPEndPoint place && !IPAddress.IsLoopback(place.Address))];
 
+    private static bool IsEverywhere(EtcdUrl url) =>
+        BoundSockets.PlaceOf(url) is IPEndPoint place && place.Address.Equals(BoundSockets.Everywhere);
+
     /// <summary>Makes these ports refuse connections, and no others.</summary>
     private void Unbind(EtcdUrl[] urls)
     {
+        Release(_standIns);
         sockets.Bind(_unbound);
-        foreach (EndPoint place in (_unbound = urls).Select(BoundSockets.PlaceOf).Distinct())
+        (_standIns, _unbound) = ([], urls);
+        Release(urls);
+    }
+
+    private void Release(EtcdUrl[] urls)
+    {
+        foreach (EndPoint place in urls.Select(BoundSockets.PlaceOf).Distinct())
         {
             sockets.Detach(place).Dispose();
         }
@@ -97,12 +116,18 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
         }
     }
 
-    private static Task AnswerProbeAsync(HttpContext context)
+    private Task AnswerProbeAsync(HttpContext context)
     {
         const string Reason = "this member has no data, and waits for its cluster";
         if (context.Request.Path.StartsWithSegments("/livez", StringComparison.Ordinal))
         {
             return HttpEndpoints.TextAsync(context, StatusCodes.Status200OK, "ok\n");
+        }
+
+        if (_isSpare && context.Request.Path == "/metrics")
+        {
+            return HttpEndpoints.TextAsync(context, StatusCodes.Status200OK,
+                "# HELP quorate_spare Exists on a host that waits as a spare.\n# TYPE quorate_spare gauge\nquorate_spare 1\n");
         }
 
         if (context.Request.Path != "/health")

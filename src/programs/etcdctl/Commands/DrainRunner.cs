@@ -1,0 +1,124 @@
+using System.Diagnostics;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Client.Members;
+using Quorate.CommandLine;
+using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
+using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>Repeats a drain at all voters, since any of them may lead next, until the leader lets the host go.</summary>
+internal sealed class DrainRunner(EtcdClient client, string name)
+{
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
+
+    private MemberListResponse? _list;
+    private bool _wasKnown;
+
+    /// <param name="wait">The longest time without progress.</param>
+    public async Task RunAsync(TimeSpan wait, TimeSpan timeout)
+    {
+        await using var direct = new DirectCalls(client.Connection);
+        long begun = Stopwatch.GetTimestamp(), moved = begun;
+        string? shown = null;
+        while (await AskAsync(direct).ConfigureAwait(false) is { Outcome: not Outcome.Done } state)
+        {
+            moved = state.Outcome == Outcome.Moving ? Stopwatch.GetTimestamp() : moved;
+            string reason = Placement.Printable(state.Reason);
+            if ((state.Outcome != Outcome.Moving && Stopwatch.GetElapsedTime(moved) >= wait)
+                || Stopwatch.GetElapsedTime(begun) >= timeout)
+            {
+                throw new CommandException(ExitCodes.Error, $"{name} is not drained, so do not destroy it: {reason}");
+            }
+
+            if (reason != shown)
+            {
+                await Console.Error.WriteLineAsync($"Waiting: {shown = reason}").ConfigureAwait(false);
+            }
+
+            await Task.Delay(s_pause).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>
+    private static async Task<T> FirstAsync<T>(Task<T>[] calls)
+    {
+        await foreach (Task<T> call in Task.WhenEach(calls).ConfigureAwait(false))
+        {
+            if (call.IsCompletedSuccessfully)
+            {
+                return await call.ConfigureAwait(false);
+            }
+        }
+
+        return await calls[0].ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Null stands for the endpoints. They are not enough, because they may lead only to the host that leaves. Nor are the URLs
+    /// of the voters, which may be behind a load balancer.
+    /// </summary>
+    private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
+        .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs)).Distinct()];
+
+    private async Task<DrainResponse> AskAsync(DirectCalls direct)
+    {
+        try
+        {
+            _list = await FirstAsync([.. Urls().Select(url => ListAsync(direct, url))]).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (error.Code is not (StatusCode.PermissionDenied or StatusCode.InvalidArgument))
+        {
+            return new DrainResponse { Reason = $"no member responds: {error.Message}" };
+        }
+
+        var request = new DrainRequest { Name = name, ClusterId = _list.Header.ClusterId, WasKnown = _wasKnown };
+        string reason = "no leader responds";
+        Task<DrainResponse>[] asked = [.. Urls().Select(url => direct.CallAsync(url,
+            (calls, options) => new Contacts.ContactsClient(calls).DrainAsync(request, options), CancellationToken.None))];
+        await foreach (Task<DrainResponse> call in Task.WhenEach(asked).ConfigureAwait(false))
+        {
+            try
+            {
+                DrainResponse response = await call.ConfigureAwait(false);
+                _wasKnown |= response.IsKnown;
+                if (response.Outcome != Outcome.NotLeader)
+                {
+                    return response;
+                }
+            }
+            catch (EtcdException error) when (error.Code != StatusCode.PermissionDenied)
+            {
+                reason = error.Code switch
+                {
+                    StatusCode.Unimplemented => "the leader seems to run Go etcd or Quorate before 0.6.0; move the leadership, "
+                        + "or use `etcdctl member replace`",
+                    StatusCode.Unauthenticated or StatusCode.InvalidArgument => error.Message,
+                    _ => reason,
+                };
+                await (error.Code == StatusCode.Unauthenticated ? TryLogInAsync() : Task.CompletedTask).ConfigureAwait(false);
+            }
+        }
+
+        return new DrainResponse { Reason = reason };
+    }
+
+    /// <summary>A successor that has started from a snapshot does not know earlier tokens.</summary>
+    private async Task TryLogInAsync()
+    {
+        using var limit = new CancellationTokenSource(DirectCalls.TimeoutOf(client.Connection));
+        await client.AuthenticateAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task<MemberListResponse> ListAsync(DirectCalls direct, string? url)
+    {
+        var request = new MemberListRequest { Linearizable = true };
+        MemberListResponse list = await direct.CallAsync(url,
+            (calls, options) => new Cluster.ClusterClient(calls).MemberListAsync(request, options), CancellationToken.None)
+            .ConfigureAwait(false);
+        return list.Header is { } header && header.ClusterId == (_list ?? list).Header.ClusterId ? list
+            : throw EtcdErrors.ClusterIdMismatch;
+    }
+}

@@ -1,0 +1,103 @@
+using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
+using Quorate.Server.Membership;
+using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
+
+namespace Quorate.Replication.Spares;
+
+/// <summary>Notes that a host is to leave, and says whether it may. The offers of a spare then move its seat.</summary>
+internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarrier reads)
+{
+    public async Task<DrainResponse> TakeAsync(DrainRequest request)
+    {
+        string name = request.Name;
+        bool isKnown = request.WasKnown || local.Spares.WasDraining(name) || MemberNamed(name) is not null
+            || local.Spares.All.Any(spare => spare.Name == name);
+        if (isKnown)
+        {
+            local.Spares.NoteDrain(name);
+        }
+
+        var response = new DrainResponse { IsKnown = isKnown };
+        try
+        {
+            (response.Outcome, response.Reason) = local.IsLeader switch
+            {
+                false => (Outcome.NotLeader, ""),
+
+                // To report success for a mistyped name would let a voter be destroyed.
+                _ when !isKnown => (Outcome.Blocked, $"no member or spare has the name {name}"),
+                _ => await DecideAsync(name).ConfigureAwait(false),
+            };
+        }
+        catch (EtcdException error)
+        {
+            (response.Outcome, response.Reason) = (Outcome.Blocked, error.Advice ?? error.Message);
+        }
+        catch (OperationCanceledException)
+        {
+            throw EtcdErrors.ServerStopped;
+        }
+
+        return response;
+    }
+
+    private ClusterMember? MemberNamed(string name) => local.Cluster.Sorted.Where(member => member.Name == name)
+        .Concat(local.Spares.WithLearners.Where(spare => spare.Name == name).Select(local.Spares.MemberOf))
+        .OfType<ClusterMember>().MinBy(member => member.IsLearner);
+
+    private async Task<(Outcome, string)> DecideAsync(string name)
+    {
+        // No promotion of this host is proposed from now on, but one may be in the log already.
+        ulong last = await local.OnLoopAsync(node => node.LogEntries.LastIndex, local.Ending).ConfigureAwait(false);
+        for (int rounds = 0; rounds == 0 || local.AppliedIndex < last; rounds++)
+        {
+            if (rounds > local.Options.ElectionTicks)
+            {
+                return (Outcome.Blocked, "the cluster does not commit its entries");
+            }
+
+            await (rounds == 0 ? reads.WaitAsync(local.Ending).AsTask()
+                : local.Options.Time.PauseAsync(local.Options.HeartbeatInterval, local.Ending)).ConfigureAwait(false);
+        }
+
+        ClusterView view = local.Cluster;
+        switch (MemberNamed(name))
+        {
+            case { IsLearner: false }:
+                return DescribeProgress(view);
+            case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
+                await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
+                return (Outcome.Moving, "its learner is removed");
+        }
+
+        // A voter that does not know of the removal yet would still count on the vote of this host.
+        PeerAnswer[] answers = [.. (await local.AskOthersAsync(view.Voters.Where(voter => local.IsConnected(voter.Id)),
+            local.Ending).ConfigureAwait(false)).Where(answer => answer.IsOurs)];
+        return local.IsLeader && answers.Length + 1 >= Majority.Of(view.Voters.Length)
+            && answers.All(answer => answer.Cluster!.Members.All(member => member.IsLearner || member.Name != name))
+            ? (Outcome.Done, "") : (Outcome.Blocked, "not all voters confirm yet that it has no seat");
+    }
+
+    private (Outcome, string) DescribeProgress(ClusterView view)
+    {
+        if (Succession.FindOpen(view) is { } open)
+        {
+            return (Outcome.Moving, $"{open.Successor.Name} takes over from {open.Predecessor.Name}");
+        }
+
+        Spare[] spares = local.Spares.WithLearners;
+        if (view.Sorted.Any(member => member.IsLearner && local.IsConnected(member.Id)
+            && (!member.HasPublished || local.PeerReports.ReportOf(member.Id) is { IsSpare: true })))
+        {
+            return (Outcome.Moving, "a spare copies the data");
+        }
+
+        return (Outcome.Blocked, spares.Any(spare => spare.Obstacle.Length == 0)
+            ? "no spare has begun to copy the data; if that lasts, their logs say why"
+            : string.Join("; ", spares.Select(spare => $"{spare.Name}: {spare.Obstacle}")
+                .Prepend("there is no successor: start another host with --voters")));
+    }
+}

@@ -1,0 +1,82 @@
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Spares;
+
+/// <summary>
+/// Removes the voter that a <see cref="Succession"/> leaves over. It needs no offer and no command, because a crash of their
+/// caller must not leave the cluster with a voter too many.
+/// </summary>
+internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
+{
+    private ClusterView? _settled;
+    private Task _attempt = Task.CompletedTask;
+
+    /// <summary>Called on the member loop at every tick.</summary>
+    public void Tick()
+    {
+        ClusterView view = local.Cluster;
+        if (!local.IsLeader || ReferenceEquals(view, _settled) || !_attempt.IsCompleted)
+        {
+            return;
+        }
+
+        if (Succession.FindOpen(view) is { } open)
+        {
+            _attempt = local.Supervisor.RunAsync("handover", () => AttemptAsync(view, open), local.Ending);
+        }
+        else
+        {
+            _settled = view;
+        }
+    }
+
+    private async Task AttemptAsync(ClusterView view, Succession open)
+    {
+        try
+        {
+            await CompleteAsync(view, open.Predecessor, open.Successor).ConfigureAwait(false);
+        }
+        catch (EtcdException error)
+        {
+            local.Log.Info("the handover of a seat is not complete yet", ("error", error.Message));
+        }
+
+        await local.Options.Time.PauseAsync(local.Options.ElectionTimeout / 2, local.Ending).ConfigureAwait(false);
+    }
+
+    private async Task CompleteAsync(ClusterView view, ClusterMember predecessor, ClusterMember successor)
+    {
+        var up = (await local.AskOthersAsync(view.Voters, local.Ending).ConfigureAwait(false)).Where(answer => answer.IsSound)
+            .ToDictionary(answer => answer.Member.Id, answer => answer.Cluster!.Report);
+        bool IsUp(ulong id) => id == local.Id || (up.ContainsKey(id) && local.IsConnected(id));
+        bool CanGo(ClusterMember voter) => QuorumRules.CheckRemaining(view, voter.Id, IsUp) is null;
+        bool IsDead() => local.Silence.Of(successor.Id) >= SpareList.Lifetime;
+        if (IsDead())
+        {
+            await changes.RemoveAsync(view, successor, $"it fell silent before it had taken over from {predecessor.Name}",
+                () => IsDead() && CanGo(successor)).ConfigureAwait(false);
+            return;
+        }
+
+        if (!IsUp(successor.Id) || !CanGo(predecessor) || up.GetValueOrDefault(successor.Id) is { IsSpare: true }
+            or { IsStarting: true } or { IsApplyStalled: true })
+        {
+            return;
+        }
+
+        // The next leader completes it without an election. If no other voter would, this one removes itself.
+        bool WouldComplete(ulong id) => up.GetValueOrDefault(id) is { KnowsHandovers: true };
+        if (predecessor.Id == local.Id && up.Keys.Any(WouldComplete))
+        {
+            await local.OnLoopAsync(node => node.HandOver(WouldComplete), local.Ending).ConfigureAwait(false);
+
+            // A transfer holds up writes, so one that fails is not repeated at once.
+            await local.Options.Time.PauseAsync(local.Options.RequestTimeout, local.Ending).ConfigureAwait(false);
+            return;
+        }
+
+        await changes.RemoveAsync(view, predecessor, $"{successor.Name} has taken its seat",
+            () => IsUp(successor.Id) && CanGo(predecessor)).ConfigureAwait(false);
+    }
+}

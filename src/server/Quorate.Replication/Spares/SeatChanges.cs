@@ -1,0 +1,18 @@
+using Quorate.Raft;
+using Quorate.Replication.Requests;
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Spares;
+
+/// <summary>Proposes the leader's own changes, each only while its list of members is current and its reason holds.</summary>
+internal sealed class SeatChanges(MemberContext local, Proposer proposer)
+{
+    public async Task RemoveAsync(ClusterView view, ClusterMember member, string reason, Func<bool> holds)
+    {
+        await ProposeAsync(view, ConfChangeType.RemoveNode, member.Id, default, holds).ConfigureAwait(false);
+        local.Changes.Record("MemberRemove", $"removed {member.Label}, because {reason}");
+    }
+
+    public Task ProposeAsync(ClusterView view, ConfChangeType type, ulong id, ReadOnlyMemory<byte> context, Func<bool> holds) =>
+        proposer.ProposeChangeAsync(type, id, context, local.Ending, () => ReferenceEquals(local.Cluster, view) && holds());
+}

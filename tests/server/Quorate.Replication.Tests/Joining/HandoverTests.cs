@@ -1,0 +1,200 @@
+using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Joining;
+using Quorate.Replication.Tests.Members;
+using Quorate.Server.Replication;
+using Member = Quorate.Server.Replication.Member;
+using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
+
+namespace Quorate.Replication.Tests.Joining;
+
+/// <summary>Drains, pauses, the spread, and the evidence on which spares act.</summary>
+public sealed class HandoverTests
+{
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(100);
+
+    private readonly VirtualCluster _cluster = new("a", "b", "c");
+    private readonly JoiningCluster _joining;
+
+    public HandoverTests()
+    {
+        _joining = new JoiningCluster(_cluster);
+        _cluster.Machines.ForEach(machine =>
+            machine.Adjust = options => options with { CanBeSpare = true, Zone = options.Name == "c" ? "west" : "east" });
+        _cluster.Machines.ForEach(machine => machine.Start());
+        _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
+        _cluster.Wait(Leader.MoveLeaderAsync(_cluster[0].Running.Id, CancellationToken.None));
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+    }
+
+    private IMember Leader => _cluster.Leader.Running;
+
+    private string Members => string.Join(' ', Leader.Cluster.Sorted.Select(each => each.IsLearner ? "?" : each.Name).Order());
+
+    [Theory]
+    [InlineData(0, "b c d")]
+    [InlineData(1, "a c d")]
+    public void A_drain_moves_the_seat_without_lowering_the_tolerance_even_during_a_pause(int leaving, string expected)
+    {
+        VirtualMember host = _cluster[leaving];
+        Member member = host.Running;
+        AddSpare("d");
+        Pause(TimeSpan.FromHours(1));
+        for (int step = 0; step < 200 && Drain(host.Name).Outcome != Outcome.Done; step++)
+        {
+            _cluster.RunFor(s_step);
+            Assert.Equal(1, Leader.Verdict.FailureTolerance);
+        }
+
+        Assert.Equal(expected, Members);
+        Assert.Equal(Outcome.Done, Drain(host.Name).Outcome);
+        _cluster.Wait(member.Stopped);
+        Assert.Equal(member.Id, Joiner.DiscardIfSpent(member));
+    }
+
+    [Theory]
+    [InlineData("a", "a c d")]
+    [InlineData("d", "a b c")]
+    public void A_crash_between_promotion_and_removal_leaves_no_fourth_voter(string crashed, string expected)
+    {
+        AddSpare("d");
+        Drain("b");
+        _cluster.Machines.ForEach(machine => machine.LinkDelay = s_step);
+        _cluster.Until(() => Members == "a b c d");
+        _cluster.Machines.Single(machine => machine.Name == crashed).Crash();
+        _cluster.RunFor(s_patience);
+        Assert.Equal(expected, Members);
+    }
+
+    [Fact]
+    public void A_voter_that_an_operator_adds_or_removes_is_no_handover()
+    {
+        _joining.Join(_cluster.AddMachine("d"));
+        _cluster.RunFor(s_patience);
+        Assert.Equal("a b c d", Members);
+
+        Member removed = _cluster[1].Running;
+        _cluster.Wait(Leader.RemoveMemberAsync(removed.Id, CancellationToken.None));
+        _cluster.Wait(removed.Stopped);
+        Assert.Equal(0UL, Joiner.DiscardIfSpent(removed));
+    }
+
+    [Fact]
+    public void A_drained_spare_is_no_successor_until_it_restarts()
+    {
+        AddSpare("d");
+        Assert.Equal("no member or spare has the name typo", Drain("typo").Reason);
+        Assert.Equal(Outcome.Done, Drain("d").Outcome);
+        Assert.StartsWith("there is no successor", Drain("b").Reason);
+        _cluster.RunFor(s_patience);
+        Assert.Equal("a b c", Members);
+
+        Spare rebooted = Assert.Single(Leader.Report.Spares);
+        (rebooted.Obstacle, rebooted.UptimeMs) = ("", 1000);
+        Assert.False(_cluster.Wait(Leader.TakeOfferAsync(new SpareOfferRequest { Spare = rebooted })).IsDrained);
+    }
+
+    [Fact]
+    public void A_pause_holds_up_a_replacement_until_its_end_and_the_dead_voter_keeps_its_zone()
+    {
+        AddSpare("d");
+        Pause(3 * s_patience);
+        _cluster[2].Stop();
+        _cluster.RunFor(2 * s_patience);
+        Assert.Equal("a b c", Members);
+        Assert.StartsWith("The spares are paused", Assert.Single(Leader.Verdict.Placement.DescribeObstacles()));
+        Assert.Equal("west", Leader.Verdict.Members.Single(member => member.Name == "c").Zone);
+
+        _cluster.RunFor(2 * s_patience);
+        Assert.Equal("a b d", Members);
+    }
+
+    [Theory]
+    [InlineData("north", "a c d")]
+    [InlineData("west", "a b c")]
+    public void A_stable_spare_takes_a_seat_only_if_that_evens_out_the_zones(string zone, string expected)
+    {
+        AddSpare("d", options => options with { Zone = zone });
+        _cluster.RunFor(s_patience / 2);
+        Assert.Equal("a b c", Members);
+        _cluster.RunFor(s_patience);
+        Assert.Equal(expected, Members);
+    }
+
+    [Fact]
+    public void The_second_move_for_the_spread_waits_twice_as_long()
+    {
+        AddSpare("d", options => options with { Zone = "north" });
+        AddSpare("e", options => options with { Zone = "east" });
+        _cluster.RunFor(s_patience);
+        _cluster[3].Stop();
+        _cluster.RunFor(2 * s_patience);
+        AddSpare("f", options => options with { Zone = "north" });
+        _cluster.RunFor(1.5 * s_patience);
+        Assert.Equal("a c e", Members);
+        _cluster.RunFor(s_patience);
+        Assert.Equal("a c f", Members);
+    }
+
+    [Fact]
+    public void A_host_whose_quota_is_too_low_stays_out_and_status_says_why()
+    {
+        _cluster.Put(_cluster[0], "key", new string('v', 200_000));
+        _cluster.RunFor(s_patience / 2);
+        AddSpare("d", options => options with { QuotaBackendBytes = 100_000 });
+        AddSpare("e", options => options with { QuotaBackendBytes = 100_000 }, voters: 0);
+        _cluster[2].Stop();
+        _cluster.RunFor(2 * s_patience);
+        Assert.Equal("a b c", Members);
+        Assert.StartsWith("The spare d takes no seat: its quota", Assert.Single(Leader.Verdict.Placement.DescribeObstacles()));
+    }
+
+    [Fact]
+    public void A_connected_learner_without_progress_makes_way_for_another_spare()
+    {
+        AddSpare("d");
+        _cluster.Loses = _cluster.LosesSnapshot = message => message.To == _cluster[3].Member?.Id;
+        _cluster[2].Stop();
+        _cluster.RunFor(1.5 * s_patience);
+        Assert.Equal("? a b c", Members);
+        AddSpare("e");
+        _cluster.RunFor(2 * s_patience);
+        Assert.Equal("a b e", Members);
+    }
+
+    [Fact]
+    public void A_dead_voter_is_replaced_although_another_voter_responds_at_its_address()
+    {
+        AddSpare("d");
+        _cluster[2].Stop();
+        _cluster[1].FurtherPeerUrl = _cluster[2].PeerUrl;
+        _cluster.RunFor(2 * s_patience);
+        Assert.Equal("a b d", Members);
+    }
+
+    [Fact]
+    public void An_idle_spare_rarely_lists_the_members()
+    {
+        AddSpare("d");
+        _joining.Listings = 0;
+        _cluster.RunFor(TimeSpan.FromMinutes(1));
+        Assert.InRange(_joining.Listings, 1, 8);
+    }
+
+    private DrainResponse Drain(string name) => _cluster.RunningMachines.Where(each => !each.Running.Stopped.IsCompleted).ToList()
+        .Select(each => _cluster.Wait(((IMember)each.Running).DrainAsync(new DrainRequest { Name = name })))
+        .MaxBy(response => response.Outcome)!;
+
+    private void Pause(TimeSpan time) => _cluster.Wait(Leader.ProposeAsync(
+        new InternalRaftRequest { AuthRoleAdd = new() { Name = PauseRole.NameOf(_cluster.Time.GetUtcNow() + time) } },
+        CancellationToken.None).AsTask());
+
+    private void AddSpare(string name, Func<MemberOptions, MemberOptions>? adjust = null, int voters = 3)
+    {
+        VirtualMember host = _cluster.AddMachine(name);
+        host.Adjust = adjust ?? host.Adjust;
+        _ = _joining.Start(host, new JoinSettings([_cluster[0].ClientUrl]) { Voters = voters, ReplaceDeadAfter = s_patience });
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+    }
+}
