@@ -24,6 +24,8 @@ tests:
       - {series: 'up{job="etcd", instance="m1"}', values: 0x20}
       - {series: 'up{job="etcd", instance="m2"}', values: 1x9 0x10}
       - {series: 'up{job="etcd", instance="m3"}', values: 1x9 0x10}
+      - {series: 'up{job="etcd", instance="spare"}', values: 1x20}
+      - {series: 'quorate_spare{job="etcd", instance="spare"}', values: 1x20}
       - {series: 'quorate_cluster_failure_tolerance{job="etcd", instance="m2"}', values: 0x9 stale}
       - {series: 'quorate_cluster_voters{job="etcd", instance="m2"}', values: 3x9 stale}
       - {series: 'up{job="etcd-backup", instance="b"}', values: 1x20}

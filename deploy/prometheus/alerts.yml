@@ -12,9 +12,11 @@ groups:
           summary: 'etcd member {{ $labels.instance }} does not respond'
           description: 'Look at its service and its log. The cluster continues while more than half of its voters run.'
 
-      # The other critical alerts need a member that responds.
+      # The other critical alerts need a member that responds. A spare is none.
       - alert: EtcdAllMembersDown
-        expr: max by (job) (up{job="etcd"}) == 0 or absent(up{job="etcd"})
+        expr: >-
+          max by (job) (0 * quorate_spare{job="etcd"} or on (job, instance) up{job="etcd"}) == 0
+          or absent(up{job="etcd"})
         for: 1m
         labels: {severity: critical}
         annotations:

@@ -15,6 +15,8 @@ await await Task.WhenAny(writer, WatchAsync(), HoldAsync());
 
 async Task WriteAsync()
 {
+    long? last = null;
+    long longest = 0;
     for (int number = 0; number < 5000; number++)
     {
         string key = $"/keys/{name}/{number}";
@@ -22,6 +24,12 @@ async Task WriteAsync()
         {
             await client.PutAsync(key, "value");
             Console.WriteLine($"acknowledged {key}");
+            if (Environment.TickCount64 - last is { } pause && pause > longest)
+            {
+                Console.WriteLine($"longest pause between writes: {longest = pause} ms");
+            }
+
+            last = Environment.TickCount64;
             connected.TrySetResult();
         }
         catch (EtcdException error) when (error.IsTransient || error.MayHaveHappened)

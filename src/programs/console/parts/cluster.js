@@ -10,6 +10,8 @@ import { observeMembers } from './direct.js';
  * @property {string} name Empty while it has not been started.
  * @property {string[]} peerUrls
  * @property {string[]} clientUrls
+ * @property {string} [zone]
+ * @property {number} [priority]
  * @property {boolean} isLearner
  * @property {boolean} isLeader
  * @property {boolean} isUp Whether it is known to take part in the cluster.
@@ -35,7 +37,10 @@ import { observeMembers } from './direct.js';
  * @typedef {object} Verdict How many more members the cluster can lose, and what needs attention.
  * @property {string} summary Continues "The cluster".
  * @property {number} failureTolerance
- * @property {string[]} placement Sentences about zones, spares and automatic changes.
+ * @property {boolean} [survivesZone] Whether it survives the loss of any one zone. Quorate 0.5.0 lacks this and the next three.
+ * @property {string[]} [obstacles] Sentences about what keeps spares from their work.
+ * @property {string[]} [changes] Sentences about the latest automatic changes.
+ * @property {Pick<Member, 'name' | 'zone' | 'condition' | 'peerUrls' | 'clientUrls'>[]} [spares]
  * @property {{ isFault: boolean, text: string, command: string | null }[]} concerns
  */
 

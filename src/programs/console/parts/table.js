@@ -8,6 +8,7 @@ import { fill, h } from './dom.js';
  * @property {string} title
  * @property {(row: T) => import('./dom.js').Child | import('./dom.js').Child[]} cell
  * @property {(row: T) => string} [state] For cells that are not text: they are made anew when this changes.
+ * @property {(row: T) => boolean} [isNeeded] The column is hidden unless this holds for a row.
  * @property {boolean} [isNumber]
  * @property {boolean} [isHeading] What the row is about.
  */
@@ -67,6 +68,12 @@ export class LiveTable {
           fill(row.children[index], column.state ? column.cell(item) : content);
         }
       });
+    });
+    this.columns.forEach(({ isNeeded }, index) => {
+      if (isNeeded) {
+        const isHidden = !list.some(isNeeded);
+        this.element.querySelectorAll('tr').forEach((row) => row.children[index].toggleAttribute('hidden', isHidden));
+      }
     });
   }
 

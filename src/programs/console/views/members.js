@@ -24,8 +24,13 @@ const STATES = {
   running: ['started', 'good'],
   connected: ['connected', 'good', 'It cannot be asked from here, but the other members are in contact with it.'],
   silent: ['no answer', 'about', 'It cannot be asked from here, and Go etcd does not tell whether its peers reach it.'],
+  waiting: ['waiting', 'good'],
+  drained: ['drained', 'about', 'It takes no seat until it restarts.'],
   down: ['started, no answer', 'bad'],
 };
+
+/** What a spare lacks of a member. */
+const SPARE = { id: '', decimal: '', isLearner: false, isLeader: false, isUp: false, lag: 0, obstacle: null, status: null };
 
 /** @type {import('../main.js').View} */
 export async function view(page, _, signal) {
@@ -35,20 +40,29 @@ export async function view(page, _, signal) {
   const verdictPlace = h('section', { class: 'verdict', role: 'status' }, outageView());
   const summary = h('p', { class: 'summary' });
   const fault = h('p', { class: 'fault', role: 'alert' });
+  const changes = h('div');
+  const past = h('details', { hidden: true }, h('summary', {}, 'Latest automatic changes'), changes);
   const all = () => rows.map((row) => row.member);
   const table = new LiveTable(
     '',
     [
       {
         title: 'Name and ID',
-        cell: (/** @type {Row} */ { member }) => [h('div', {}, member.name || 'no name yet'), h('code', {}, member.id)],
+        cell: (/** @type {Row} */ { member }) => [h('div', {}, member.name || 'no name yet'), member.id && h('code', {}, member.id)],
         state: ({ member }) => `${member.id} ${member.name}`,
         isHeading: true,
       },
       { title: 'Status', cell: statusCell, state: (row) => `${row.member.condition} ${row.member.status?.notices}` },
       {
         title: 'Role',
-        cell: ({ member }) => (member.isLeader ? 'leader' : member.isLearner ? 'learner' : member.name && 'follower'),
+        cell: ({ member }) => (member.id ? roleOf(member) : 'spare'),
+      },
+      { title: 'Zone', cell: ({ member }) => member.zone ?? '', isNeeded: ({ member }) => Boolean(member.zone) },
+      {
+        title: 'Priority',
+        cell: ({ member }) => (member.isUp ? String(member.priority ?? 0) : ''),
+        isNeeded: ({ member }) => Boolean(member.priority),
+        isNumber: true,
       },
       {
         title: 'Version',
@@ -85,10 +99,10 @@ export async function view(page, _, signal) {
       {
         title: 'Actions',
         state: ({ member }) => `${member.condition} ${member.name} ${member.isLeader} ${member.isLearner}`,
-        cell: (row) => mayAdminister() && actions(row, all, refresh),
+        cell: (row) => mayAdminister() && row.member.id !== '' && actions(row, all, refresh),
       },
     ],
-    ({ member }) => member.id,
+    ({ member }) => member.id || member.peerUrls.join(),
   );
   const refresh = async () => {
     const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]).catch(async (error) => {
@@ -97,7 +111,7 @@ export async function view(page, _, signal) {
       fill(verdictPlace, outageView());
       throw error;
     });
-    const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.placement]);
+    const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.obstacles, verdict?.survivesZone]);
     if (state !== shownVerdict) {
       // Only after a change, so that what the user has selected stays.
       shownVerdict = state;
@@ -105,7 +119,10 @@ export async function view(page, _, signal) {
     }
 
     rows = toRows(list, text);
-    table.update(rows);
+    const spares = (verdict?.spares ?? []).map((spare) => ({ ...SPARE, ...spare }));
+    table.update([...rows, ...toRows(spares, '')]);
+    past.hidden = !verdict?.changes?.length;
+    fill(changes, ...(verdict?.changes ?? []).map((sentence) => h('p', { class: 'about' }, sentence)));
     const leader = rows.find((row) => row.member.isLeader);
     const silent = rows.filter((row) => !row.member.status && !row.member.isUp).length;
     fill(
@@ -127,6 +144,7 @@ export async function view(page, _, signal) {
     fault,
     verdictPlace,
     table.element,
+    past,
   );
   told('member', 'status');
   await repeat(refresh, INTERVAL, signal, fault);
@@ -173,6 +191,9 @@ function latencyTo(id, text) {
 
   return measured.get(id)?.latency ?? '';
 }
+
+/** @param {Member} member */
+const roleOf = (member) => (member.isLeader ? 'leader' : member.isLearner ? 'learner' : member.name && 'follower');
 
 /** @param {Row} row */
 function statusCell(row) {
@@ -245,14 +266,14 @@ function actions(row, all, refresh) {
 }
 
 /** @param {import('../parts/cluster.js').Verdict} verdict */
-function verdictView({ summary, failureTolerance, concerns, placement }) {
+function verdictView({ summary, failureTolerance, concerns, obstacles = [], survivesZone }) {
   const isGood = failureTolerance > 0 && !concerns.some(({ isFault }) => isFault);
   return [
-    h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}`),
+    h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}${survivesZone ? ', or any one zone' : ''}`),
     ...concerns.flatMap(({ text, command }) => [
       h('p', {}, text + (command ? ':' : '.')),
       command && copyable(command.replace(/^etcdctl/, () => invocation())),
     ]),
-    ...placement.map((sentence) => h('p', {}, sentence)),
+    ...obstacles.map((sentence) => h('p', {}, sentence)),
   ];
 }

@@ -12,7 +12,7 @@ export async function view(page, parameters, signal) {
   const isOn = await call('/v3/auth/status', {}, { signal }).catch(() => null);
   const { users, roles: stored, permissions } = await readPermissions(signal);
   // Limits are stored as roles, and have a page of their own.
-  const roles = stored.filter((role) => !role.startsWith('quorate-limit:') || permissions.some((each) => each.role === role));
+  const roles = stored.filter((role) => !/^quorate-(limit|pause):/.test(role) || permissions.some((each) => each.role === role));
   told('user', 'list');
   told('role', 'list');
   const user = parameters.get('user') ?? '';

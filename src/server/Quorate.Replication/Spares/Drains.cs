@@ -3,6 +3,7 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;

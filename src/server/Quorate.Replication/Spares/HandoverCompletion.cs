@@ -1,5 +1,6 @@
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Spares;
 

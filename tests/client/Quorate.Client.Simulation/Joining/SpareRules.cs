@@ -97,6 +97,7 @@ internal sealed class SpareRules
             .CountBy(_site.ZoneOf).Any(zone => zone is { Key.Length: > 0, Value: > 1 });
         _voters = _members.Voters;
         _voters.ToList().ForEach(voter => _members.AllowRemoval(voter, () => true));
-        World.Expect(_voters.Count <= _site.Voters + (mayHandOver ? 1 : 0), "the cluster has too many voters", $"{_voters.Count}");
+        World.Expect(_voters.Count <= _site.Voters + (mayHandOver ? 1 : 0), "the cluster has too many voters",
+            $"{_voters.Count}");
     }
 }

@@ -12,7 +12,7 @@ public sealed partial class OperatorFilesTests
         "quorate_certificate_expiry_timestamp_seconds", "quorate_certificate_warning_timestamp_seconds",
         "etcd_network_peer_received_bytes_total", "etcd_network_peer_sent_bytes_total",
             "etcd_network_peer_round_trip_time_seconds_bucket",
-        "quorate_task_failures_total",
+        "quorate_task_failures_total", "quorate_spare",
     ];
 
     [Fact]

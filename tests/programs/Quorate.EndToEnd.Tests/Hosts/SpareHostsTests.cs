@@ -2,11 +2,12 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Hosts;
 
-/// <summary>An autoscaling group in three zones, 30 ms apart. After "cluster init", no command changes the members.</summary>
+/// <summary>An autoscaling group in three zones, 30 ms apart.</summary>
 [Interop]
 public sealed class SpareHostsTests
 {
     private const string Endpoint = $"https://{TestBed.ServiceName}:2379";
+    private const string Metrics = "http://127.0.0.1:2381";
 
     private static readonly string[] s_timeouts = ["--dial-timeout=20s", "--command-timeout=20s"];
     private static readonly string[] s_etcdctl =
@@ -31,19 +32,77 @@ public sealed class SpareHostsTests
                 await ReplaceOldestAsync(bed, hasSpare: round % 2 == 0);
             }
 
-            int[] before = [.. clients.Select(client => client.Acknowledged.Length)];
-            await Eventually.HoldsAsync(() => clients.Zip(before).All(each => each.First.Acknowledged.Length > each.Second));
-            string[] acknowledged = [.. clients.SelectMany(client => client.Acknowledged)];
-            Assert.Empty(acknowledged.Except((await AdminAsync("get /keys/ --prefix --keys-only")).Split('\n')));
-            await Eventually.HoldsAsync(() => clients.All(client => !acknowledged.Except(client.Events).Any()));
-            Assert.All(clients, client => Assert.Distinct(client.Events));
-            Assert.All(clients, client => Assert.DoesNotContain(client.LossMessage, client.Holder.Output));
-            Assert.Equal(locks, await ReadLocksAsync(clients));
+            await CheckClientsAsync(clients, locks);
         }
         finally
         {
             TestContext.Current.TestOutputHelper?.WriteLine(bed.Logs);
         }
+    }
+
+    /// <summary>At full size, the group is refreshed twice over.</summary>
+    [Fact]
+    public async Task A_refresh_that_destroys_each_host_right_after_its_drain_costs_neither_writes_nor_tolerance()
+    {
+        await using TestBed bed = await TestBed.CreateAsync();
+        try
+        {
+            await FoundAsync(bed);
+            BedClient[] clients = await StartClientsAsync();
+            string locks = await ReadLocksAsync(clients);
+            for (int round = 0; round < TestSize.Of(2, 6); round++)
+            {
+                await RefreshOldestAsync(bed, drainsItself: round % 2 == 0);
+            }
+
+            await CheckClientsAsync(clients, locks);
+
+            // A time depends on the machine, so it is only reported.
+            TestContext.Current.TestOutputHelper?.WriteLine(clients[0].Writer!.Output.Split('\n')
+                .Last(line => line.StartsWith("longest pause", StringComparison.Ordinal)));
+        }
+        finally
+        {
+            TestContext.Current.TestOutputHelper?.WriteLine(bed.Logs);
+        }
+    }
+
+    private async Task RefreshOldestAsync(TestBed bed, bool drainsItself)
+    {
+        BedHost oldest = _hosts[0], witness = _hosts[1];
+        await CreateAsync(bed, "--listen-client-urls=https://0.0.0.0:2379");
+        await AwaitStatusAsync($"Spares: {_hosts[^1].Name} (", "can lose 1 more member");
+        Assert.Contains("\nquorate_spare 1", await ScrapeAsync(_hosts[^1]));
+        await _hosts[^1].RetryAsync(["bash", "-c", ": < /dev/tcp/127.0.0.1/2379"]);
+
+        Task<Command> drain = (drainsItself ? oldest : _admin).RunAsync([.. s_etcdctl, "member", "drain", oldest.Name]);
+        await Eventually.HoldsAsync(async () =>
+        {
+            // It is -1 for a moment while the leadership moves.
+            Assert.DoesNotContain("\nquorate_cluster_failure_tolerance 0", await ScrapeAsync(witness));
+            return drain.IsCompleted;
+        }, () => "the drain does not end", seconds: 180);
+        Command drained = await drain;
+        Assert.True(drained.ExitCode == 0, $"{drained}");
+        await bed.DestroyAsync(oldest);
+        _hosts.Remove(oldest);
+        Assert.Contains("\nquorate_cluster_failure_tolerance 1", await ScrapeAsync(witness));
+        await AwaitStatusAsync("survives the loss of any one zone");
+    }
+
+    private static Task<string> ScrapeAsync(BedHost host) =>
+        host.RetryAsync(["curl", "-sf", "--noproxy", "*", Metrics + "/metrics"]);
+
+    private async Task CheckClientsAsync(BedClient[] clients, string locks)
+    {
+        int[] before = [.. clients.Select(client => client.Acknowledged.Length)];
+        await Eventually.HoldsAsync(() => clients.Zip(before).All(each => each.First.Acknowledged.Length > each.Second));
+        string[] acknowledged = [.. clients.SelectMany(client => client.Acknowledged)];
+        Assert.Empty(acknowledged.Except((await AdminAsync("get /keys/ --prefix --keys-only")).Split('\n')));
+        await Eventually.HoldsAsync(() => clients.All(client => !acknowledged.Except(client.Events).Any()));
+        Assert.All(clients, client => Assert.Distinct(client.Events));
+        Assert.All(clients, client => Assert.DoesNotContain(client.LossMessage, client.Holder.Output));
+        Assert.Equal(locks, await ReadLocksAsync(clients));
     }
 
     private async Task FoundAsync(TestBed bed)
@@ -78,13 +137,14 @@ public sealed class SpareHostsTests
             .Any(line => line.Contains($"promoted {_hosts[^1].Name}, because", StringComparison.Ordinal)));
     }
 
-    private async Task CreateAsync(TestBed bed)
+    private async Task CreateAsync(TestBed bed, params string[] flags)
     {
         BedHost host = await bed.AddHostAsync($"h{++_created}", 10 + _created, isServer: true, TimeSpan.FromMilliseconds(7.5));
         await _admin.ShellAsync($"cp cluster.secret '{host.Folder}'");
         _hosts.Add(host);
-        host.Start(Programs.Etcd, $"--name={host.Name}", $"--join={TestBed.ServiceName}", "--cluster-secret=cluster.secret",
-            "--voters=3", "--replace-dead-after=10s", $"--zone=zone{_created % 3}", "--audit-log=audit.log");
+        host.Start([Programs.Etcd, $"--name={host.Name}", $"--join={TestBed.ServiceName}", "--cluster-secret=cluster.secret",
+            "--voters=3", "--replace-dead-after=10s", $"--zone=zone{_created % 3}", "--audit-log=audit.log",
+            $"--listen-metrics-urls={Metrics}", .. flags]);
     }
 
     private async Task<BedClient[]> StartClientsAsync()

@@ -103,4 +103,22 @@ public sealed class PeerTransportTests
         Assert.Equal((400, 1), (call.Response.StatusCode, member.Options.Metrics.PeerReceiveFailures(5).Value));
         await transport.StopAsync();
     }
+
+    [Fact]
+    public async Task A_message_by_POST_counts_as_contact_with_a_peer_that_cannot_be_called()
+    {
+        Member member = VirtualCluster.Started("a")[0].Running;
+        var refusing = new SocketsHttpHandler { ConnectCallback = (_, _) => throw new IOException("refused") };
+        var transport = new PeerTransport(refusing, TimeProvider.System);
+        transport.Start(member);
+        transport.AddRemote(5, ["http://127.0.0.1:0"]);
+        byte[] body = RaftWire.Encode(new Message { Type = MessageType.HeartbeatResp, From = 5, To = member.Id });
+        var call = new DefaultHttpContext { Request = { Method = "POST", Path = "/raft", Body = new MemoryStream(body) } };
+        call.Request.Headers["X-Etcd-Cluster-ID"] = member.ClusterId.ToString("x");
+        call.Request.Headers["X-Server-Version"] = "3.5.0";
+        Assert.Null(((IPeerTransport)transport).SinceLastContact(5));
+        await new PeerEndpoints(member, member, transport).HandleAsync(call);
+        Assert.NotNull(((IPeerTransport)transport).SinceLastContact(5));
+        await transport.StopAsync();
+    }
 }
