@@ -48,7 +48,10 @@ export async function view(page, _, signal) {
     [
       {
         title: 'Name and ID',
-        cell: (/** @type {Row} */ { member }) => [h('div', {}, member.name || 'no name yet'), member.id && h('code', {}, member.id)],
+        cell: (/** @type {Row} */ { member }) => [
+          h('div', {}, member.name || 'no name yet'),
+          member.id && h('code', {}, member.id),
+        ],
         state: ({ member }) => `${member.id} ${member.name}`,
         isHeading: true,
       },
