@@ -64,6 +64,9 @@ public sealed record MemberOptions
     /// <summary>Whether the member has --voters.</summary>
     internal bool CanBeSpare { get; init; }
 
+    /// <summary>Whether the member runs inside an application, which would not start it again as a spare.</summary>
+    internal bool IsEmbedded { get; init; }
+
     public bool ForceNewCluster { get; init; }
 
     /// <summary>The etcd minor version that the member announces, and whose formats it writes.</summary>

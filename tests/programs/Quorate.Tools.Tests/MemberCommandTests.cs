@@ -125,6 +125,18 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Member_status_has_advice_above_its_table_zones_as_a_column_and_spares_as_rows()
+    {
+        _contacts.Response = new() { Header = s_header, Zone = "a" };
+        _contacts.Response.Spares.Add(new Spare { Name = "s1", Zone = "b", Obstacle = "it is small" });
+
+        string output = (await RunAsync("member status")).Output;
+
+        Assert.Matches(@"takes no seat: it is small\.\n\nNAME.* ZONE\nm1 .* a\ns1 +- +spare +unfit[ -]+b\n", output);
+        Assert.EndsWith("\nSpares: s1 (b).\n", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Member_status_exits_with_code_8_if_the_leader_commits_nothing()
     {
         _contacts.Response = new() { Header = s_header, IsCommitStalled = true };

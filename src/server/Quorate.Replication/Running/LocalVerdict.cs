@@ -52,7 +52,7 @@ internal static class LocalVerdict
         ElectionTimeoutMs = (long)local.Options.ElectionTimeout.TotalMilliseconds,
         StaysLearner = local.Options.StaysLearner,
         IsSpare = local.Options.CanBeSpare && local.IsLearner,
-        CanBeSpare = local.Options.CanBeSpare,
+        CanBeSpare = local.Options is { CanBeSpare: true, IsEmbedded: false },
         KnowsHandovers = true,
         DatabaseBytes = stores.Backend.QuotaSize,
         PauseMs = (long)PauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()).TotalMilliseconds,

@@ -101,8 +101,8 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     private bool IsDraining(ClusterMember voter) => local.Spares.IsDraining(voter.Name);
 
     /// <summary>Any other voter would exit after a move that nobody has asked for.</summary>
-    private bool CanWaitAsSpare(ClusterMember voter) =>
-        voter.Id == local.Id ? local.Options.CanBeSpare : reportOf(voter.Id) is { CanBeSpare: true };
+    private bool CanWaitAsSpare(ClusterMember voter) => voter.Id == local.Id
+        ? local.Options is { CanBeSpare: true, IsEmbedded: false } : reportOf(voter.Id) is { CanBeSpare: true };
 
     private string ZoneOf(ClusterMember voter) => voter.Id == local.Id ? local.Options.Zone : reportOf(voter.Id)?.Zone ?? "";
 

@@ -35,6 +35,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     private ChosenHosts? _chosen;
     private EmptyDirectory? _empty;
     private AuditLog? _audit;
+    private bool _isEmbedded;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
@@ -51,6 +52,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <summary>Repeats the start of an embedded member until it serves. The program etcd has its own loop.</summary>
     public async Task<EtcdServer> RunAsync(CancellationToken cancellation)
     {
+        _isEmbedded = true;
         EtcdServer? server = null;
         while (server is null)
         {
@@ -139,6 +141,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
         {
+            IsEmbedded = _isEmbedded,
             LeaseTime = LeaseTime,
             Supervisor = supervisor,
         };
