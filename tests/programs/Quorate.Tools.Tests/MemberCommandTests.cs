@@ -69,10 +69,10 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     [Theory]
     [InlineData("simple", """
+        The cluster cannot lose a member.
+
         NAME  ID  ROLE    STATE    LAST CONTACT  LAG  DB SIZE  VERSION  QUORATE
         m1    a1  leader  running  now           0    20 kB    3.5.30   -
-
-        The cluster cannot lose a member.
 
         """)]
     [InlineData("json", """
@@ -115,13 +115,25 @@ public sealed class MemberCommandTests : IAsyncLifetime
         _status.Errors.Add("memberID:161 alarm:NOSPACE ");
         (int code, string output, _) = await RunAsync("member status -w table");
         Assert.Equal(7, code);
-        Assert.EndsWith("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
+        Assert.Contains("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
 
         AddNamed();
         _status.Leader = 0;
         (code, output, _) = await RunAsync("member status");
         Assert.Equal(8, code);
         Assert.Contains("The cluster has no quorum.\n- The cluster needs 3 of its 4 voters", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Member_status_has_advice_above_its_table_zones_as_a_column_and_spares_as_rows()
+    {
+        _contacts.Response = new() { Header = s_header, Zone = "a" };
+        _contacts.Response.Spares.Add(new Spare { Name = "s1", Zone = "b", Obstacle = "it is small" });
+
+        string output = (await RunAsync("member status")).Output;
+
+        Assert.Matches(@"takes no seat: it is small\.\n\nNAME.* ZONE\nm1 .* a\ns1 +- +spare +unfit[ -]+b\n", output);
+        Assert.EndsWith("\nSpares: s1 (b).\n", output, StringComparison.Ordinal);
     }
 
     [Fact]

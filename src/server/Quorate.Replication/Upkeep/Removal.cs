@@ -39,6 +39,12 @@ internal sealed class Removal(MemberContext local)
     public bool IsReplaced { get; private set; }
 
     /// <summary>
+    /// Whether this member has --voters, and has left its seat to a successor. Its data is needless then: a majority of the
+    /// remaining voters has applied the removal, and so has every entry that this member has helped to commit.
+    /// </summary>
+    public bool HasHandedOver { get; private set; }
+
+    /// <summary>
     /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
     /// one, many times a second, so reports during a check and shortly after it are ignored.
     /// </summary>
@@ -103,6 +109,14 @@ internal sealed class Removal(MemberContext local)
             }
 
             WasRemoved = true;
+            HasHandedOver =
+                isKnown && !IsReplaced && local.Options.CanBeSpare && Succession.HasSuccessor(local.Cluster, local.Id);
+            if (HasHandedOver)
+            {
+                local.Lifetime.BeginEnd(Reason);
+                return;
+            }
+
             string keepOut = local.Options.UsesJoin ? ". To keep it out, disable its service before you delete its data" : "";
             string goal = !local.Options.CanBeSpare ? "to let it in again"
                 : "if it was away, a spare has taken its place. To make this host a spare";

@@ -25,6 +25,8 @@ namespace Quorate.Server.Hosting;
 /// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
 internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
+    private readonly HostRun _run = new(TimeProvider.System);
+
     /// <summary>The flags with the addresses and ports that an earlier attempt has chosen.</summary>
     private EtcdOptions? _completed;
 
@@ -33,6 +35,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     private ChosenHosts? _chosen;
     private EmptyDirectory? _empty;
     private AuditLog? _audit;
+    private bool _isEmbedded;
 
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
@@ -49,6 +52,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <summary>Repeats the start of an embedded member until it serves. The program etcd has its own loop.</summary>
     public async Task<EtcdServer> RunAsync(CancellationToken cancellation)
     {
+        _isEmbedded = true;
         EtcdServer? server = null;
         while (server is null)
         {
@@ -137,6 +141,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
         {
+            IsEmbedded = _isEmbedded,
             LeaseTime = LeaseTime,
             Supervisor = supervisor,
         };
@@ -202,7 +207,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 throw;
             }
 
-            log.Warn(member.WasRemoved ? "this spare was removed before it voted; it has deleted its copy, and waits again"
+            log.Warn(member.WasRemoved ? "this member is not needed; it has deleted its copy, and waits as a spare"
                 : "this member has run before under its id, and has lost that data; starting again to get a new id");
             return null;
         }
@@ -266,6 +271,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
             EmptyDirectory = _empty,
+            Run = _run,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
