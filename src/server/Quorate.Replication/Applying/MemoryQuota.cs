@@ -1,6 +1,7 @@
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
@@ -24,12 +25,13 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     public bool Refuses(InternalRaftRequest request) =>
         (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
 
-    private static bool IsLimit(string role) => role.StartsWith(LimitMarker, StringComparison.Ordinal);
+    private static bool IsLimit(string role) =>
+        role.StartsWith(LimitMarker, StringComparison.Ordinal) || PauseRole.EndOf(role) is not null;
 
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
 
-    /// <summary>An operator must be able to stop the tenant that has filled the memory before making room again.</summary>
+    /// <summary>An operator must be able to stop the tenant that has filled the memory, and to pause the spares.</summary>
     private bool IsLimitThatFits(string role) => IsLimit(role) && auth.View.Roles.Where(each => IsLimit(each.Key))
         .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthSize.Of) <= RoomForLimits;
 }
