@@ -36,26 +36,16 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
 
         // The local record can be old until the member has published itself.
         ClusterMember? own = member.Cluster.Members.GetValueOrDefault(member.Id);
-        if (!isReady && own is not null && member.Cluster.Members.Count == 1)
+        if (!isReady && own is not null && (member.Cluster.Members.Count == 1 || !HasMoved(own)))
         {
             throw CatchingUp();
         }
 
-        bool hasMoved = own is not null && HasMoved(own);
-        if (own is not null && !hasMoved)
+        if (own is not null && !HasMoved(own) && (!own.IsLearner || settings.StaysLearner))
         {
-            if (!isReady)
-            {
-                throw CatchingUp();
-            }
-
-            if (!own.IsLearner || settings.StaysLearner)
-            {
-                SpareCopy.In(_options).Keep();
-                _log.Info(own.IsLearner ? "this member is a learner of its cluster" : "this member is a voter of its cluster",
-                    _log.Local);
-                return true;
-            }
+            SpareCopy.In(_options).Keep();
+            _log.Info($"this member is a {(own.IsLearner ? "learner" : "voter")} of its cluster", _log.Local);
+            return true;
         }
 
         (MemberListing listing, List<MemberListing> answers) = await ListAsync().ConfigureAwait(false);

@@ -14,7 +14,7 @@ internal sealed class LearnerClaim(MemberOptions options)
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromMinutes(5);
 
-    private readonly RecordFile _file = options.Record.Claim;
+    private readonly MarkerFile _file = options.Record.Claim;
     private readonly TimeProvider _time = options.Time;
     private (ulong Id, long Since) _unreached;
     private (TimeSpan Length, long Since) _pause;

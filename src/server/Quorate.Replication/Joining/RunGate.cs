@@ -19,7 +19,7 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
     /// <summary>Every restart asks whether a voter serves, so it waits only briefly. It asks again before a refusal.</summary>
     private static readonly TimeSpan s_firstTimeout = TimeSpan.FromMilliseconds(300);
 
-    private readonly RecordFile _rival = options.Record.Rival;
+    private readonly MarkerFile _rival = options.Record.Rival;
 
     /// <summary>Whether no voter was serving when this member started, so that it might revive an abandoned cluster.</summary>
     public bool IsColdStart { get; private set; }

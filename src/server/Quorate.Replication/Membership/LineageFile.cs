@@ -16,7 +16,7 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
     private static readonly string[] s_wordsOfFences =
         ["--force-new-cluster", "`etcdutl recover", "`etcdctl member", "second cluster", "lineage mismatch", "superseded by"];
 
-    private readonly RecordFile _file = new(files, memberDirectory, "history");
+    private readonly MarkerFile _file = new(files, memberDirectory, "history");
 
     public bool IsDamaged => !IsIntact(_file.Read());
 

@@ -12,28 +12,28 @@ internal sealed class MemberRecord(IFileSystem files, string dataDirectory)
 
     public LineageFile Lineage => new(files, Directory);
 
-    public RecordFile Divergence => new(files, Directory, "diverged");
+    public MarkerFile Divergence => new(files, Directory, "diverged");
 
     /// <summary>The URL, the address and a description of the cluster to which this member has given way.</summary>
-    public RecordFile Rival => new(files, Directory, "other-cluster");
+    public MarkerFile Rival => new(files, Directory, "other-cluster");
 
     /// <summary>The cluster version at the first start, and a random mark that tells this directory from earlier ones.</summary>
-    public RecordFile Joined => new(files, Directory, "joined-version");
+    public MarkerFile Joined => new(files, Directory, "joined-version");
 
-    public RecordFile Address => new(files, Directory, "joined-address");
+    public MarkerFile Address => new(files, Directory, "joined-address");
 
-    public RecordFile Names => new(files, Directory, "joined-names");
+    public MarkerFile Names => new(files, Directory, "joined-names");
 
-    public RecordFile Claim => new(files, Directory, "joining");
+    public MarkerFile Claim => new(files, Directory, "joining");
 
-    public RecordFile Spare => new(files, Directory, "spare");
+    public MarkerFile Spare => new(files, Directory, "spare");
 
-    public RecordFile FormerVoters => new(files, Directory, "former-voters");
+    public MarkerFile FormerVoters => new(files, Directory, "former-voters");
 
-    public RecordFile LastStart => new(files, Directory, "last-start");
+    public MarkerFile LastStart => new(files, Directory, "last-start");
 
-    public RecordFile HadSecret => new(files, Directory, "had-cluster-secret");
+    public MarkerFile HadSecret => new(files, Directory, "had-cluster-secret");
 
     /// <summary>Exists if the member has ignored v2 keys while it served. To refuse its next start would save no data.</summary>
-    public RecordFile V2Loss => new(files, Directory, "v2-ignored");
+    public MarkerFile V2Loss => new(files, Directory, "v2-ignored");
 }

@@ -14,7 +14,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     public const string NotStored = "failed to record that this member must not serve; do not restart it";
 
     private readonly LineageFile _lineage = options.Record.Lineage;
-    private readonly RecordFile _diverged = options.Record.Divergence;
+    private readonly MarkerFile _diverged = options.Record.Divergence;
 
     /// <summary>Throws if the member must not run with its log.</summary>
     public void CheckRestart()

@@ -50,9 +50,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         _initial.UrlsOf(options.Name);
         _initial.CheckDuplicates();
         RemoteCluster[] answers = SelectOwnCluster(await GetClustersAsync(cancellation).ConfigureAwait(false));
-        (ulong clusterId, ClusterMember[] members) = answers.All(answer => answer.AppliedIndex is not null)
-            ? await MatchNewestAsync(answers, cancellation).ConfigureAwait(false)
-            : await MatchAnyAsync(answers, cancellation).ConfigureAwait(false);
+        (ulong clusterId, ClusterMember[] members) = await MatchBestAsync(answers, cancellation).ConfigureAwait(false);
         await CheckCompatibleAsync(members, cancellation).ConfigureAwait(false);
         WarnOfLowerQuota(answers);
         return members.Count(member => member.IsLearner) > options.MaxLearners
@@ -119,30 +117,22 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     /// Uses the answer of the member with the highest applied index. A lagging member may not know of this member yet, or may
     /// still list a former member with the same address; under that id, this member would break the promises that the former one
     /// gave by its votes. At least half of the other voters must have answered, so that one of them has applied the change that
-    /// added this member.
+    /// added this member. etcd's members do not report their index, so beside them the first answer that matches is used.
     /// </summary>
-    private async Task<(ulong ClusterId, ClusterMember[] Members)> MatchNewestAsync(RemoteCluster[] answers,
+    private async Task<(ulong ClusterId, ClusterMember[] Members)> MatchBestAsync(RemoteCluster[] answers,
         CancellationToken cancellation)
     {
-        RemoteCluster newest = answers.MaxBy(answer => answer.AppliedIndex)!;
-        ClusterMember[] members = await MatchAsync(newest, cancellation).ConfigureAwait(false);
-        int others = members.Count(member => !member.IsLearner && member.Name != options.Name), needed = (others + 1) / 2;
-        return answers.Length >= needed ? (newest.ClusterId, members)
-            : throw new BootstrapException(
-            $"cannot fetch cluster info from peer urls: {answers.Length} of {others} members respond, and it takes {needed} "
-                + "to know who is in the cluster now");
-    }
-
-    /// <summary>Uses the first answer that matches the flags, because etcd's members do not report their applied index.</summary>
-    private async Task<(ulong ClusterId, ClusterMember[] Members)> MatchAnyAsync(RemoteCluster[] answers,
-        CancellationToken cancellation)
-    {
+        bool haveIndexes = answers.All(answer => answer.AppliedIndex is not null);
         BootstrapException? first = null;
-        foreach (RemoteCluster answer in answers)
+        foreach (RemoteCluster answer in haveIndexes ? [answers.MaxBy(each => each.AppliedIndex)!] : answers)
         {
             try
             {
-                return (answer.ClusterId, await MatchAsync(answer, cancellation).ConfigureAwait(false));
+                ClusterMember[] members = await MatchAsync(answer, cancellation).ConfigureAwait(false);
+                int others = members.Count(member => !member.IsLearner && member.Name != options.Name), needed = (others + 1) / 2;
+                return !haveIndexes || answers.Length >= needed ? (answer.ClusterId, members)
+                    : throw new BootstrapException($"cannot fetch cluster info from peer urls: {answers.Length} of {others} "
+                        + $"members respond, and it takes {needed} to know who is in the cluster now");
             }
             catch (BootstrapException error)
             {

@@ -11,7 +11,7 @@ namespace Quorate.Server.Hosting;
 /// <param name="given">The flags before any URL was chosen.</param>
 internal sealed class PeerTlsGuard(EtcdOptions given)
 {
-    private readonly RecordFile _marker = given.Record.HadSecret;
+    private readonly MarkerFile _marker = given.Record.HadSecret;
 
     /// <param name="stored">The peer URLs under which the cluster knows this member.</param>
     /// <exception cref="BootstrapException">The member must not start.</exception>

@@ -64,7 +64,7 @@ public sealed class FenceTests
     {
         VirtualMember machine = VirtualCluster.Started("a")[0];
         machine.Stop();
-        new RecordFile(machine.Disk.Mount(), "/data/member", "history").Write(content);
+        new MarkerFile(machine.Disk.Mount(), "/data/member", "history").Write(content);
 
         BootstrapException refusal = Assert.Throws<BootstrapException>(() => machine.Start());
         Assert.Contains(error, refusal.Message, StringComparison.Ordinal);
@@ -80,7 +80,7 @@ public sealed class FenceTests
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         Lineage lineage = cluster[0].Running.Lineage!;
         cluster[0].Stop();
-        new RecordFile(cluster[0].Disk.Mount(), "/data/member", "history").Write(content.Replace("LINEAGE", $"{lineage}"));
+        new MarkerFile(cluster[0].Disk.Mount(), "/data/member", "history").Write(content.Replace("LINEAGE", $"{lineage}"));
 
         cluster[0].Start();
         cluster.Until(() => cluster[0].Running is { IsReady: true, Lineage: not null });
@@ -99,7 +99,7 @@ public sealed class FenceTests
         LineageFile file = new MemberRecord(files, "/data").Lineage;
         file.Write(Lineage.Parse("restored-5-a", "b c"), advice, error);
 
-        Assert.Equal(["restored-5-a", advice, error], new RecordFile(files, "/data/member", "history").Read()[..3]);
+        Assert.Equal(["restored-5-a", advice, error], new MarkerFile(files, "/data/member", "history").Read()[..3]);
         Assert.Equal([11UL, 12UL], file.Read()!.Ancestors);
         Assert.Equal(advice, file.ReadFence()?.Advice ?? "");
     }
