@@ -47,7 +47,8 @@ public static class RestoredMember
             ulong common = MemberIds.OfMember(["http://localhost:2380"], "etcd-cluster");
             IEnumerable<string> former = backend.ReadAll(Buckets.Members).Concat(backend.ReadAll(Buckets.MembersRemoved))
                 .Select(row => Encoding.ASCII.GetString(row.Key));
-            ulong[] ancestors = [.. Lineage.ParseIds(string.Join(' ', former)).Except([common]).Order().Take(Lineage.MaxAncestors)];
+            ulong[] ancestors =
+                [.. Lineage.ParseIds(string.Join(' ', former)).Except([common]).Order().Take(Lineage.MaxAncestors)];
             tell("Trimming membership information from the backend...", []);
             foreach (byte[] bucket in (byte[][])[Buckets.Members, Buckets.MembersRemoved])
             {

@@ -142,7 +142,7 @@ public sealed class JoinTests : IDisposable
                 Resolve = (_, _) => Task.FromResult(Array.ConvertAll(dns, IPAddress.Parse)),
                 Waiting = () => (hasWaited, dns) = (true, [address]),
             }.ApplyAsync(_limit.Token);
-            chosen.Write(_directory.FullName, log);
+            chosen.Write(given.Record);
             return ($"{options.Clustering.AdvertisePeerUrls.Text} {options.Clustering.AdvertiseClientUrls.Text}", hasWaited);
         }
     }

@@ -140,9 +140,8 @@ public sealed class ClusterSecretTests : IDisposable
     public void Without_a_record_of_a_secret_only_a_listener_that_join_chose_must_keep_TLS(string flags, string stored,
         string listener, bool isRefused)
     {
-        using var log = new RecordedLog();
         var guard = new PeerTlsGuard(EtcdOptions.FromCommandLine([$"--data-dir={_directory}", .. flags.Split(' ')],
-            new Dictionary<string, string>()), log.Log);
+            new Dictionary<string, string>()));
 
         Exception? error = Record.Exception(() => guard.Check([$"{stored}://a:1"], [EtcdUrl.Parse($"{listener}://a:1")]));
 
