@@ -47,6 +47,13 @@ internal sealed class SpareList(MemberContext local)
         lock (_offers)
         {
             Prune();
+
+            // A restart ends a drain. The second covers the time for which the offer was in flight.
+            if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds - 1000 > spare.UptimeMs)
+            {
+                _drains.Remove(spare.Name);
+            }
+
             long now = Time.GetTimestamp();
             int index = _offers.FindIndex(each => each.Spare.PeerUrls.Equals(spare.PeerUrls));
             if (index >= 0)
@@ -87,7 +94,7 @@ internal sealed class SpareList(MemberContext local)
     public void NoteStall(ClusterMember learner) => learner.PeerUrls.ToList().ForEach(url => Remember(_stalls, url));
 
     /// <summary>Whether somebody still waits for the drain of a host.</summary>
-    public bool IsDraining(string name) => AgeOf(_drains, name) < Lifetime;
+    public bool IsDraining(string name, TimeSpan? within = null) => AgeOf(_drains, name) < (within ?? Lifetime);
 
     public bool WasDraining(string name) => AgeOf(_drains, name) is not null;
 

@@ -10,20 +10,20 @@ using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>Repeats a drain at all voters, since any of them may lead next, until the leader lets the host go.</summary>
-internal sealed class DrainRunner(EtcdClient client, string name)
+internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDisposable
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
+    private DirectCalls _direct = new(client.Connection);
     private MemberListResponse? _list;
     private bool _wasKnown;
 
     /// <param name="wait">The longest time without progress.</param>
     public async Task RunAsync(TimeSpan wait, TimeSpan timeout)
     {
-        await using var direct = new DirectCalls(client.Connection);
         long begun = Stopwatch.GetTimestamp(), moved = begun;
         string? shown = null;
-        while (await AskAsync(direct).ConfigureAwait(false) is { Outcome: not Outcome.Done } state)
+        while (await AskAsync(_direct).ConfigureAwait(false) is { Outcome: not Outcome.Done } state)
         {
             moved = state.Outcome == Outcome.Moving ? Stopwatch.GetTimestamp() : moved;
             string reason = Placement.Printable(state.Reason);
@@ -38,9 +38,17 @@ internal sealed class DrainRunner(EtcdClient client, string name)
                 await Console.Error.WriteLineAsync($"Waiting: {shown = reason}").ConfigureAwait(false);
             }
 
+            if (state.Outcome == Outcome.NotLeader)
+            {
+                // Behind a load balancer, only a new connection leads to another member.
+                await Interlocked.Exchange(ref _direct, new(client.Connection)).DisposeAsync().ConfigureAwait(false);
+            }
+
             await Task.Delay(s_pause).ConfigureAwait(false);
         }
     }
+
+    public ValueTask DisposeAsync() => _direct.DisposeAsync();
 
     /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>
     private static async Task<T> FirstAsync<T>(Task<T>[] calls)
@@ -61,7 +69,8 @@ internal sealed class DrainRunner(EtcdClient client, string name)
     /// of the voters, which may be behind a load balancer.
     /// </summary>
     private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
-        .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs)).Distinct()];
+        .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
+        .Union(client.Options.DiscoveryDomain is null ? client.Options.Endpoints : [])];
 
     private async Task<DrainResponse> AskAsync(DirectCalls direct)
     {

@@ -33,7 +33,8 @@ internal static class SpareCommands
 
         TimeSpan wait = context.Flags.Get(s_wait);
         await using EtcdClient client = await context.ConnectAsync(wait: wait, rotates: true).ConfigureAwait(false);
-        await new DrainRunner(client, name).RunAsync(wait, context.Flags.Get(s_timeout)).ConfigureAwait(false);
+        await using var drain = new DrainRunner(client, name);
+        await drain.RunAsync(wait, context.Flags.Get(s_timeout)).ConfigureAwait(false);
         context.Printer.Line($"{name} has no seat, and can be destroyed");
         return ExitCodes.Success;
     }

@@ -3,7 +3,6 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Lifecycle;
-using Quorate.Replication.Membership;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;

@@ -21,19 +21,20 @@ internal sealed record Succession(ClusterMember Predecessor, ClusterMember Succe
 
     /// <summary>Returns the voter whose seat a member was added for, if the other voters are still the same.</summary>
     public static ClusterMember? PredecessorOf(ClusterView view, ulong successor) =>
-        Array.Find(view.Voters, voter => Follows(view, successor, voter.Id));
+        Array.Find(view.Voters, voter => Follows(view.Sorted, successor, voter.Id));
 
     /// <summary>Returns the succession in which both members vote; null if there is none.</summary>
     public static Succession? FindOpen(ClusterView view) => view.Voters
         .Select(voter => PredecessorOf(view, voter.Id) is { } predecessor ? new Succession(predecessor, voter) : null)
         .FirstOrDefault(open => open is not null);
 
-    /// <summary>Whether a voter has a successor that votes, in a view from just before or after its removal.</summary>
-    public static bool HasSuccessor(ClusterView view, ulong id) => view.Voters.Any(voter => Follows(view, voter.Id, id));
+    /// <summary>Whether a voter has a successor that votes, in a list from just before or after its removal.</summary>
+    public static bool HasSuccessor(IReadOnlyList<ClusterMember> members, ulong id) =>
+        members.Any(member => !member.IsLearner && Follows(members, member.Id, id));
 
-    private static bool Follows(ClusterView view, ulong successor, ulong predecessor)
+    private static bool Follows(IReadOnlyList<ClusterMember> members, ulong successor, ulong predecessor)
     {
-        ulong others = DigestOf(view.Members.Values.Where(member => member.Id != successor && member.Id != predecessor));
+        ulong others = DigestOf(members.Where(member => member.Id != successor && member.Id != predecessor));
         return successor != predecessor && (successor & Mask) == TagOf(others ^ Mix(predecessor), predecessor);
     }
 

@@ -10,6 +10,10 @@ namespace Quorate.Replication.Spares;
 /// </summary>
 internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
 {
+    /// <summary>An open handover holds up all spares, so a successor that stays connected but unfit is given up too.</summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
+
+    private ((ulong Successor, ulong Term) Of, long Since) _unfit;
     private ClusterView? _settled;
     private Task _attempt = Task.CompletedTask;
 
@@ -52,16 +56,20 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
             .ToDictionary(answer => answer.Member.Id, answer => answer.Cluster!.Report);
         bool IsUp(ulong id) => id == local.Id || (up.ContainsKey(id) && local.IsConnected(id));
         bool CanGo(ClusterMember voter) => QuorumRules.CheckRemaining(view, voter.Id, IsUp) is null;
-        bool IsDead() => local.Silence.Of(successor.Id) >= SpareList.Lifetime;
-        if (IsDead())
+        bool isFit = IsUp(successor.Id)
+            && up.GetValueOrDefault(successor.Id) is not ({ IsSpare: true } or { IsStarting: true } or { IsApplyStalled: true });
+        _unfit = !isFit && _unfit.Of == (successor.Id, local.State.Term) ? _unfit
+            : ((successor.Id, local.State.Term), local.Options.Time.GetTimestamp());
+        bool HasFailed() => local.Silence.Of(successor.Id) >= SpareList.Lifetime
+            || local.Options.Time.GetElapsedTime(_unfit.Since) >= s_patience;
+        if (HasFailed())
         {
-            await changes.RemoveAsync(view, successor, $"it fell silent before it had taken over from {predecessor.Name}",
-                () => IsDead() && CanGo(successor)).ConfigureAwait(false);
+            await changes.RemoveAsync(view, successor, $"it failed before it had taken over from {predecessor.Name}",
+                () => HasFailed() && CanGo(successor)).ConfigureAwait(false);
             return;
         }
 
-        if (!IsUp(successor.Id) || !CanGo(predecessor) || up.GetValueOrDefault(successor.Id) is { IsSpare: true }
-            or { IsStarting: true } or { IsApplyStalled: true })
+        if (!isFit || !CanGo(predecessor))
         {
             return;
         }

@@ -18,7 +18,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         spare.ReplaceDeadAfterMs > 0 ? TimeSpan.FromMilliseconds(spare.ReplaceDeadAfterMs) : TimeSpan.MaxValue;
 
     public TimeSpan PatienceWith(ClusterMember voter, Spare spare) =>
-        IsDraining(voter) && s_drainPatience < PatienceOf(spare) ? s_drainPatience : PatienceOf(spare);
+        IsUrgent(voter) && s_drainPatience < PatienceOf(spare) ? s_drainPatience : PatienceOf(spare);
 
     /// <summary>A place is free because it is vacant, or its voter is silent, draining or badly placed, in this order.</summary>
     /// <param name="learner">The id of the spare, or 0. It can succeed only the running voter that it was added for.</param>
@@ -31,7 +31,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
 
         // A pause does not hold up a drain, because that host is going to be destroyed anyway.
         Place empty = FindEmpty(spare);
-        empty = isPaused && (empty.Silent is null || !IsDraining(empty.Silent))
+        empty = isPaused && (empty.Silent is null || !IsUrgent(empty.Silent))
             ? new Place(IsFree: false, "the spares are paused") : empty;
         if (empty.IsFree || _voters.Any(voter => voter.Name == spare.Name))
         {
@@ -74,7 +74,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         }
 
         ClusterMember silent = namesake
-            ?? _voters.MaxBy(voter => (IsSilent(voter) && IsDraining(voter), SilenceOf(voter), local.Silence.Of(voter.Id)))!;
+            ?? _voters.MaxBy(voter => (IsSilent(voter) && IsUrgent(voter), SilenceOf(voter), local.Silence.Of(voter.Id)))!;
         TimeSpan patience = PatienceWith(silent, spare);
         if (!IsSilent(silent) || patience == TimeSpan.MaxValue)
         {
@@ -99,6 +99,9 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     private bool IsSilent(ClusterMember voter) => local.Silence.Of(voter.Id) > local.Options.ElectionTimeout / 2;
 
     private bool IsDraining(ClusterMember voter) => local.Spares.IsDraining(voter.Name);
+
+    /// <summary>The caller must have asked during the silence. A host that reboots after a failed drain keeps its seat.</summary>
+    private bool IsUrgent(ClusterMember voter) => local.Spares.IsDraining(voter.Name, within: s_drainPatience * 0.8);
 
     /// <summary>Any other voter would exit after a move that nobody has asked for.</summary>
     private bool CanWaitAsSpare(ClusterMember voter) => voter.Id == local.Id

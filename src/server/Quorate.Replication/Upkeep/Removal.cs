@@ -29,8 +29,8 @@ internal sealed class Removal(MemberContext local)
     private readonly MemberLog _log = local.Log;
     private int _isChecking;
 
-    /// <summary>The member that the cluster lists at this one's peer URL after the removal, if any.</summary>
-    private ClusterMember? _successor;
+    /// <summary>The members after the removal, as the others report them. This member's own log may end earlier.</summary>
+    private IReadOnlyList<ClusterMember> _newest = [];
 
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
@@ -101,16 +101,17 @@ internal sealed class Removal(MemberContext local)
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
-            if (_successor is not null && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
+            if (_newest.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any()) is { } successor
+                && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
                 // The cluster still counts on this host, so the exit must not look like a success.
-                local.Lifetime.Fail("identity", Refusals.Superseded(local.Id, _successor, local.Options));
+                local.Lifetime.Fail("identity", Refusals.Superseded(local.Id, successor, local.Options));
                 return;
             }
 
             WasRemoved = true;
-            HasHandedOver =
-                isKnown && !IsReplaced && local.Options.CanBeSpare && Succession.HasSuccessor(local.Cluster, local.Id);
+            HasHandedOver = isKnown && !IsReplaced && local.Options.CanBeSpare
+                && (Succession.HasSuccessor(local.Cluster.Sorted, local.Id) || Succession.HasSuccessor(_newest, local.Id));
             if (HasHandedOver)
             {
                 local.Lifetime.BeginEnd(Reason);
@@ -174,7 +175,7 @@ internal sealed class Removal(MemberContext local)
             PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);
             PeerAnswer[] voters = [.. answers.Where(each => !each.Member.IsLearner)];
             RemoteCluster? newest = answers.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
-            _successor = newest?.Members.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any());
+            _newest = newest?.Members ?? [];
             bool knowsAll = newest is null
                 || newest.Members.All(each => each.IsLearner || voters.Any(voter => voter.Member.Id == each.Id));
             if (knowsAll && (voters.HasMajority(Omits) || voters.Length == 0))

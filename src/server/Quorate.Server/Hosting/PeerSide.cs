@@ -5,7 +5,6 @@ using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Peers;
-using Quorate.Server.Security;
 
 namespace Quorate.Server.Hosting;
 

@@ -104,7 +104,8 @@ public sealed class ExplorationTests
         {
             // The manual states this limit: a second restore in a row does not know the first cluster, so if a partition has let
             // both start, they only warn.
-            [_, _, ..] when before.Length < 2 || after.Count(each => each.Restores < 2) > 1 => TwoClusters,
+            [_, _, ..] when divided.Hosts.Where(each => each.IsReady).DistinctBy(each => each.Lineage).Count() < 2
+                || after.Count(each => each.Restores < 2) > 1 => TwoClusters,
 
             // Members stop for a recovery at a peer's address even while it has no quorum.
             [] when before.Length > 0
