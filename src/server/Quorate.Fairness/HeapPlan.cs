@@ -47,8 +47,11 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long ClientBytes => SizeOf(HeapPart.Connections) + SizeOf(HeapPart.Watchers) + LastingCalls;
 
     /// <summary>What further clients may take, in bytes. Once it is negative, <see cref="ShedClients"/> is due.</summary>
-    public long ClientRoom => Math.Min(ClientLimit - ClientBytes,
-        NativeBytes() is > 0 and long native ? ContainerRoom + ContainerMargin - native - ClientBytes : long.MaxValue);
+    /// <remarks>With TLS, the heap gets the same share of the container's room as it has of the clients' memory.</remarks>
+    public long ClientRoom => (NativeBytes() is > 0 and long native
+        ? Math.Min(ClientLimit, Math.Max(LeastClientBytes,
+            (long)((double)(ContainerRoom + ContainerMargin) * ClientBytes / (ClientBytes + native))))
+        : ClientLimit) - ClientBytes;
 
     /// <summary>What the data leaves of the container for clients, on the heap and outside it.</summary>
     public long ContainerRoom => (container?.Invoke() ?? ProcessMemory.Total) - ContainerBaseBytes - DataBytes - LoadingBytes;
@@ -113,9 +116,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     public long LimitOf(HeapPart part) => part switch
     {
-        HeapPart.Tokens => Between(2 * MiB, RoomFor(part) / 3, BufferHeap / 8),
+        HeapPart.Tokens => Between(2 * MiB, (RoomFor(part) - ClientBytes) / 3, BufferHeap / 8),
 
-        // This includes their streams. New ones wait well before any is closed, and they leave a third of the heap for calls.
+        // This includes their streams. Unless watchers fill the room, new ones wait before any is closed. A third is for calls.
         HeapPart.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
         HeapPart.Calls => RoomFor(part) / 3 * 2,
         HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),

@@ -53,7 +53,10 @@ public sealed partial class Keyspace
     {
         long compacted = Math.Max(_compactions.FinishedInDatabase, _compactions.ScheduledInDatabase);
         StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
-        state.Packer.Fullness = () => Heap.Fullness;
+
+        // Clients must not be shed for memory that packing would free. That is no reason to end slow readers, though.
+        state.Packer.Fullness = () => Math.Max(Heap.Fullness,
+            Math.Min(Indexing.IndexPacker.Urgent, Heap.DataBytes / (Heap.DataBytes + Math.Max(1.0, Heap.ClientRoom))));
         state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
         state.Packer.HeldByReaders = HeldByReaders;
         return state;

@@ -45,7 +45,7 @@ public sealed class HeapPlanTests
         Hold(plan, HeapPart.Connections, 30 * MiB);
         Hold(plan, HeapPart.Keys, 20 * MiB);
 
-        Assert.Equal(-4 * MiB, plan.ClientRoom);
+        Assert.Equal(-3 * MiB / 2, plan.ClientRoom);
     }
 
     [Fact]

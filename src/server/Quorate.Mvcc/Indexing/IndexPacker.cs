@@ -32,7 +32,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     private const double Tight = 0.5;
 
     /// <summary>Above this <see cref="Fullness"/>, passes run faster, and no longer spare slow readers.</summary>
-    private const double Urgent = 0.75;
+    public const double Urgent = 0.75;
 
     private readonly Revision[] _kept = new Revision[PackedRunBuilder.MaxRevisions];
 

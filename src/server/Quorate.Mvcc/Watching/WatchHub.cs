@@ -257,7 +257,8 @@ public sealed class WatchHub
                 History.Keep(revision);
             }
 
-            if (_isRunning && _watchersWithPrevious > 0)
+            // In a nearly full heap, the compaction would not spare that state, and would end the streams that read it.
+            if (_isRunning && _watchersWithPrevious > 0 && _keyspace.Heap.Fullness <= Indexing.IndexPacker.Urgent)
             {
                 _keyspace.OldStates.KeepBeforeCompaction(() => Dispatched >= revision);
             }

@@ -96,6 +96,16 @@ public sealed class HandoverTests
     }
 
     [Fact]
+    public void A_host_that_reboots_after_a_failed_drain_keeps_its_seat_for_the_usual_time()
+    {
+        Assert.Equal(Outcome.Blocked, Drain("b").Outcome);
+        _cluster[1].Stop();
+        AddSpare("d");
+        _cluster.RunFor(s_patience / 2);
+        Assert.Equal("a b c", Members);
+    }
+
+    [Fact]
     public void A_pause_holds_up_a_replacement_until_its_end_and_the_dead_voter_keeps_its_zone()
     {
         AddSpare("d");
