@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
@@ -11,6 +12,9 @@ namespace Quorate.Replication.Spares;
 /// <summary>Notes that a host is to leave, and says whether it may. The offers of a spare then move its seat.</summary>
 internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarrier reads)
 {
+    /// <summary>The drained members that had a seat a moment ago, by name.</summary>
+    private readonly ConcurrentDictionary<string, (ClusterMember Member, long At)> _leaving = [];
+
     public async Task<DrainResponse> TakeAsync(DrainRequest request)
     {
         string name = request.Name;
@@ -21,6 +25,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             local.Spares.NoteDrain(name);
         }
 
+        RememberSeat(name);
         var response = new DrainResponse { IsKnown = isKnown };
         try
         {
@@ -49,6 +54,20 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         .Concat(local.Spares.WithLearners.Where(spare => spare.Name == name).Select(local.Spares.MemberOf))
         .OfType<ClusterMember>().MinBy(member => member.IsLearner);
 
+    private void RememberSeat(string name)
+    {
+        TimeProvider time = local.Options.Time;
+        foreach (var old in _leaving.Where(each => time.GetElapsedTime(each.Value.At) > SpareList.Lifetime))
+        {
+            _leaving.TryRemove(old);
+        }
+
+        if (MemberNamed(name) is { IsLearner: false } member)
+        {
+            _leaving[name] = (member, time.GetTimestamp());
+        }
+    }
+
     private async Task<(Outcome, string)> DecideAsync(string name)
     {
         // No promotion of this host is proposed from now on, but one may be in the log already.
@@ -72,6 +91,13 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
                 await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
                 return (Outcome.Moving, "its learner is removed");
+        }
+
+        // The clients of a destroyed host wait for their timeouts. A member closes its peer port after their connections.
+        if (_leaving.TryGetValue(name, out var former)
+            && await local.AskAsync(former.Member, local.Ending).ConfigureAwait(false) is { IsOurs: true })
+        {
+            return (Outcome.Moving, "it closes the connections of its clients");
         }
 
         // A voter that does not know of the removal yet would still count on the vote of this host.

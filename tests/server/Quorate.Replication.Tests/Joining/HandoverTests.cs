@@ -49,7 +49,7 @@ public sealed class HandoverTests
 
         Assert.Equal(expected, Members);
         Assert.Equal(Outcome.Done, Drain(host.Name).Outcome);
-        _cluster.Wait(member.Stopped);
+        Assert.True(member.Stopped.IsCompleted);
         Assert.Equal(member.Id, Joiner.DiscardIfSpent(member));
     }
 
