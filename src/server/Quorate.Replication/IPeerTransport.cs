@@ -15,6 +15,9 @@ public interface IPeerTransport
     /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>
     IEnumerable<string> Transfers => [];
 
+    /// <summary>The bytes of the current copy of a large database that a member has received.</summary>
+    internal long CopiedBytes(ulong member) => 0;
+
     /// <summary>Starts to exchange messages with peers. Received ones go to the handler.</summary>
     void Start(IPeerHandler handler);
 

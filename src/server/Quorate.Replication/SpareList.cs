@@ -48,8 +48,8 @@ internal sealed class SpareList(MemberContext local)
         {
             Prune();
 
-            // A restart ends a drain. The second covers the time for which the offer was in flight.
-            if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds - 1000 > spare.UptimeMs)
+            // A restart ends a drain. A caller that still waits renews it.
+            if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
             {
                 _drains.Remove(spare.Name);
             }

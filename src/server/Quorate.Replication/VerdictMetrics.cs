@@ -12,8 +12,8 @@ internal static class VerdictMetrics
             "How many more voters the cluster can lose, as this member sees it; -1 without a leader or progress.",
             () => member.Verdict.FailureTolerance);
         registry.Gauge("quorate_cluster_voters", "Members of the cluster that vote.", () => member.Verdict.Voters);
-        registry.Gauge("quorate_cluster_spares", "Spares that offer themselves to this member.",
-            () => member.Report.Spares.Count);
+        registry.Gauge("quorate_cluster_spares", "Spares that offer themselves to this member, and can take a seat.",
+            () => member.Report.Spares.Count(spare => spare.Obstacle.Length == 0));
         registry.Gauges("quorate_cluster_zone_voters", "Voters that are up in each zone, as this member sees it.", ["zone"],
             () => member.Verdict.Members.Where(each => each is { IsLearner: false, IsUp: true, Zone.Length: > 0 })
                 .CountBy(each => each.Zone).Select(zone => (new[] { zone.Key }, (double)zone.Value)));

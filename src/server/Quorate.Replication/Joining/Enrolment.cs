@@ -130,6 +130,14 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         if (own is null)
         {
             CheckFitness([.. voters.Select(each => each.Answer)]);
+            ulong[] running = [.. voters.SelectMany(each => each.Answer.Report?.Contacts ?? [])
+                .Where(contact => contact.IsConnected).Select(contact => contact.MemberId)];
+            if (listing.Members.Except(voters.Select(each => each.Voter))
+                .FirstOrDefault(member => !member.IsLearner && running.Contains(member.Id)) is { } missed)
+            {
+                _candidacy?.Fitness = _candidacy.Fitness with { Doubt = $"it cannot reach {missed.Label}" };
+            }
+
             _candidacy?.MayIdle = voters.Count(each => each.Answer.Report is { KnowsHandovers: true })
                 == listing.Members.Count(member => !member.IsLearner);
         }

@@ -11,7 +11,7 @@ internal sealed class CopyWatch(MemberContext local)
     /// <summary>A learner's log does not grow while it receives and opens the database. That is at least this fast.</summary>
     private const double BytesPerSecond = 1 << 20;
 
-    private (ulong Learner, ulong Term, ulong Match) _progress;
+    private (ulong Learner, ulong Term, ulong Match, long Copied) _progress;
     private long _since;
 
     public async Task<bool> IsStalledAsync(ClusterMember learner, TimeSpan patience, long databaseBytes)
@@ -19,9 +19,12 @@ internal sealed class CopyWatch(MemberContext local)
         ulong committed = local.State.Committed;
         ulong match = await local.OnLoopAsync(node => node.Status().Progress.GetValueOrDefault(learner.Id).Match, local.Ending)
             .ConfigureAwait(false);
-        if (_progress != (learner.Id, local.State.Term, match) || (match >= committed && learner.HasPublished))
+
+        // Only a new maximum counts, because a learner without space begins its copy again and again.
+        long copied = Math.Max(local.Transport.CopiedBytes(learner.Id), _progress.Learner == learner.Id ? _progress.Copied : 0);
+        if (_progress != (learner.Id, local.State.Term, match, copied) || (match >= committed && learner.HasPublished))
         {
-            (_progress, _since) = ((learner.Id, local.State.Term, match), local.Options.Time.GetTimestamp());
+            (_progress, _since) = ((learner.Id, local.State.Term, match, copied), local.Options.Time.GetTimestamp());
         }
 
         bool isDoubted = local.Spares.WithLearners.Any(spare => spare.Doubt.Length > 0

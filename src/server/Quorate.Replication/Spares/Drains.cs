@@ -86,8 +86,8 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         ClusterView view = local.Cluster;
         switch (MemberNamed(name))
         {
-            case { IsLearner: false }:
-                return DescribeProgress(view);
+            case { IsLearner: false } leaving:
+                return DescribeProgress(view, leaving);
             case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
                 await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
                 return (Outcome.Moving, "its learner is removed");
@@ -108,7 +108,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             ? (Outcome.Done, "") : (Outcome.Blocked, "not all voters confirm yet that it has no seat");
     }
 
-    private (Outcome, string) DescribeProgress(ClusterView view)
+    private (Outcome, string) DescribeProgress(ClusterView view, ClusterMember leaving)
     {
         if (Succession.FindOpen(view) is { } open)
         {
@@ -116,10 +116,13 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         }
 
         Spare[] spares = local.Spares.WithLearners;
-        if (view.Sorted.Any(member => member.IsLearner && local.IsConnected(member.Id)
-            && (!member.HasPublished || local.PeerReports.ReportOf(member.Id) is { IsSpare: true })))
+        if (view.Sorted.FirstOrDefault(member => member.IsLearner && local.IsConnected(member.Id)
+            && (!member.HasPublished || local.PeerReports.ReportOf(member.Id) is { IsSpare: true })) is { } learner)
         {
-            return (Outcome.Moving, "a spare copies the data");
+            var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf, isPaused: false);
+            return learner.HasPublished && finder.FindCutOff(learner.Id, leaving) is { } cutOff
+                ? (Outcome.Blocked, $"{cutOff.Name} is not connected to the successor {learner.Name}")
+                : (Outcome.Moving, "a spare copies the data");
         }
 
         return (Outcome.Blocked, spares.Any(spare => spare.Obstacle.Length == 0)

@@ -63,6 +63,10 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         local.IsConnected(voter.Id) && voter.Id != place.Leaving?.Id && ZoneOf(voter) is { Length: > 0 } zone
         && (zone == spare.Zone || spare.Zone.Length == 0)));
 
+    /// <summary>Returns a voter that stays, and has no link to the learner. The cluster would then depend on a third.</summary>
+    public ClusterMember? FindCutOff(ulong learner, ClusterMember leaving) => Array.Find(_voters, voter => voter.Id != leaving.Id
+        && reportOf(voter.Id) is { } report && !report.Contacts.Any(each => each.MemberId == learner && each.IsConnected));
+
     private Place FindEmpty(Spare spare)
     {
         // Two members must not end up with one name.

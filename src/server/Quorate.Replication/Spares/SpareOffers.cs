@@ -222,6 +222,11 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
             throw notReady;
         }
 
+        if (place.Leaving is { } leaving && finder.FindCutOff(learner.Id, leaving) is { } cutOff)
+        {
+            throw new EtcdException(Grpc.Core.StatusCode.Unavailable, $"{cutOff.Label} is not connected to this spare");
+        }
+
         if (place.Silent is { } dead)
         {
             await changes.RemoveAsync(view, dead, $"it was silent for {Placement.Text(local.Silence.Of(dead.Id))}",

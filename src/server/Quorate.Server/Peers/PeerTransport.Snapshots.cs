@@ -20,6 +20,8 @@ public sealed partial class PeerTransport
     /// <summary>Receives the database that a leader copies ahead of a snapshot; null before <see cref="Start"/>.</summary>
     internal StagedDatabase? Staged { get; private set; }
 
+    long IPeerTransport.CopiedBytes(ulong member) => Find(member)?.PreCopy?.CopiedBytes ?? 0;
+
     public bool PrepareSnapshot(ulong member) => Find(member)?.PreCopy?.Prepare() ?? true;
 
     public void SendSnapshot(Message message, BoltReadTransaction database) =>

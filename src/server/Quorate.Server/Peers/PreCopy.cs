@@ -55,6 +55,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     public string? Progress => _session?.Progress.Text;
 
+    public long CopiedBytes => _session?.Done ?? 0;
+
     /// <summary>
     /// Writes a complete copy in the same way, but in one piece, for a member that has lost its database. If writes change pages
     /// faster than they are sent, the rest comes from one state that stays open, within the limit of <see cref="OldStates"/>.

@@ -106,6 +106,30 @@ public sealed class HandoverTests
     }
 
     [Fact]
+    public void A_restart_right_after_a_drain_ends_that_drain()
+    {
+        AddSpare("d");
+        Spare rebooted = Assert.Single(Leader.Report.Spares);
+        Drain("d");
+        _cluster.RunFor(s_step);
+        (rebooted.UptimeMs, rebooted.PeerUrls[0]) = (10, "http://rebooted:2380");
+        _cluster.Wait(Leader.TakeOfferAsync(new SpareOfferRequest { Spare = rebooted }));
+
+        Assert.All(Leader.Report.Spares, spare => Assert.Empty(spare.Obstacle));
+    }
+
+    [Fact]
+    public void A_running_voter_keeps_its_seat_while_a_remaining_one_has_no_link_to_the_successor()
+    {
+        AddSpare("d");
+        _cluster[2].Unreachable = _cluster[3];
+        Drain("b");
+        _cluster.RunFor(s_patience / 2);
+
+        Assert.Equal(("? a b c", "c is not connected to the successor d"), (Members, Drain("b").Reason));
+    }
+
+    [Fact]
     public void A_pause_holds_up_a_replacement_until_its_end_and_the_dead_voter_keeps_its_zone()
     {
         AddSpare("d");
