@@ -28,7 +28,8 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
 
         if (Succession.FindOpen(view) is { } open)
         {
-            _attempt = local.Supervisor.RunAsync("handover", () => AttemptAsync(view, open), local.Ending);
+            _attempt = AttemptAsync(view, open);
+            local.Supervisor.Observe("handover", _attempt);
         }
         else
         {
