@@ -187,7 +187,8 @@ public sealed class RecoveryTests : IAsyncDisposable
         }
 
         Assert.Contains("there is a quorum", await RecoverAsync($"{_folder}/same", $"{_folder}/own"), StringComparison.Ordinal);
-        await File.AppendAllTextAsync($"{_folder}/own/member/history", "the remedy of a fence\n");
+        string history = $"{_folder}/own/member/history";
+        await File.WriteAllLinesAsync(history, [File.ReadLines(history).First(), "see `etcdutl recover --help`", "an error"]);
         Assert.DoesNotContain("there is a quorum", await RecoverAsync($"{_folder}/same", $"{_folder}/own"),
             StringComparison.Ordinal);
         Command mixed = await Command.RunAsync(Programs.Etcdutl, ["recover", $"{_folder}/same", $"{_folder}/later"]);
