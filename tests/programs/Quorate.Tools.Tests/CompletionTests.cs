@@ -10,7 +10,7 @@ public sealed class CompletionTests
     [Theory]
     [InlineData("mem", "member")]
     [InlineData("member l", "list")]
-    [InlineData("member ", "add list promote remove replace status update")]
+    [InlineData("member ", "add drain list pause-spares promote remove replace resume-spares status update")]
     [InlineData("--endpoints http://127.0.0.1:2379 lease g", "grant")]
     [InlineData("get --pre", "--prefix")]
     [InlineData("put key --prev", "--prev-kv")]
