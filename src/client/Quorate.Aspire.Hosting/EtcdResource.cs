@@ -16,6 +16,6 @@ public sealed class EtcdResource : ExecutableResource, IResourceWithConnectionSt
     /// <summary>The client URL, such as <c>http://localhost:2379</c>.</summary>
     public ReferenceExpression ConnectionStringExpression => ReferenceExpression.Create($"{ClientEndpoint}");
 
-    /// <summary>Null for a temporary directory.</summary>
+    /// <summary>The member's data directory; null to use a temporary one.</summary>
     internal string? DataDirectory { get; set; }
 }

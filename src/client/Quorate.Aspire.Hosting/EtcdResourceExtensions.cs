@@ -8,7 +8,10 @@ namespace Aspire.Hosting;
 /// <summary>Adds etcd to an AppHost.</summary>
 public static class EtcdResourceExtensions
 {
-    /// <summary>The member has no peers, and its stored URL must be the same in every run.</summary>
+    /// <summary>
+    /// The member has no peers, so nobody connects to this URL. It is a constant because the member stores it in its data
+    /// directory, and it must be the same in every run.
+    /// </summary>
     private const string PeerUrl = "http://127.0.0.1:0";
 
     /// <summary>

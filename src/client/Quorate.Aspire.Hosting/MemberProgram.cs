@@ -5,10 +5,14 @@ namespace Quorate.Aspire.Hosting;
 /// <summary>Makes this assembly a program that takes the flags of etcd, so that the package needs no executables.</summary>
 internal static class MemberProgram
 {
-    /// <summary>The arguments with which <c>dotnet</c> runs it on the runtime and the libraries of this process.</summary>
+    /// <summary>
+    /// Returns the arguments with which <c>dotnet</c> runs this assembly, using the runtime and the libraries of the current
+    /// process.
+    /// </summary>
     public static string[] DotnetArguments()
     {
-        // The first file is the application's. Under a test runner, the entry assembly is not.
+        // The first file in this list is the .deps.json of the AppHost. It cannot be derived from the entry assembly, which under
+        // a test runner belongs to the runner.
         const string Suffix = ".deps.json";
         string? dependencies = (AppContext.GetData("APP_CONTEXT_DEPS_FILES") as string)?.Split(';')[0];
         if (!File.Exists(dependencies))

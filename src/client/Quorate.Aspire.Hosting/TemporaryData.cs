@@ -3,8 +3,9 @@ using Microsoft.Extensions.Hosting;
 namespace Quorate.Aspire.Hosting;
 
 /// <summary>
-/// Holds the data directories that last for one run of the AppHost. Debuggers kill AppHosts, so each locks a file in its
-/// directory, and deletes the directories that nobody has locked.
+/// Holds the data directories that last for one run of the AppHost. A debugger often kills the AppHost before it can delete them.
+/// So each AppHost keeps a file locked in its own directory, and at its start deletes the directories of earlier runs, which it
+/// recognises by their unlocked files.
 /// </summary>
 internal sealed class TemporaryData : IDisposable
 {
@@ -19,7 +20,8 @@ internal sealed class TemporaryData : IDisposable
         Array.ForEach(_root.Parent!.GetDirectories($"{Prefix}*"), DeleteIfUnlocked);
         _lock = File.Open(Path.Combine(_root.FullName, LockName), FileMode.CreateNew, FileAccess.Write, FileShare.None);
 
-        // Others leave an empty file alone, because it may not be locked yet.
+        // Writing a byte tells other AppHosts that the lock was taken. They leave a directory with an empty lock file alone,
+        // because its owner may have created the file and not locked it yet.
         _lock.SetLength(1);
 
         // DistributedApplication.Run does not dispose this service.
@@ -43,7 +45,8 @@ internal sealed class TemporaryData : IDisposable
             {
                 file.Open(FileMode.Open, FileAccess.Write, FileShare.None).Dispose();
 
-                // The lock file goes last, so that a later run can finish the job.
+                // The lock file is deleted last. If the deletion is interrupted, a later run still finds that file and finishes
+                // it.
                 Array.ForEach(root.GetDirectories(), member => member.Delete(recursive: true));
                 root.Delete(recursive: true);
             }

@@ -15,7 +15,10 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(4);
 
-    /// <summary>An error that repeats itself is logged once in this time, and otherwise only for debugging.</summary>
+    /// <summary>
+    /// An error that keeps recurring is logged as a warning or an error once in this interval. Its repetitions in between are
+    /// logged at the debug level.
+    /// </summary>
     private static readonly TimeSpan s_reminder = TimeSpan.FromMinutes(1);
 
     private readonly ILogger _logger = logger;
@@ -97,7 +100,7 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
         }
         catch (Exception)
         {
-            // Loggers are code of users too, and there is no other place to report their errors.
+            // The logger is supplied by the user and may throw like any other code. There is no other place to report its error.
         }
     }
 

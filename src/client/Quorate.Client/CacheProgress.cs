@@ -11,17 +11,21 @@ internal sealed class CacheProgress(EtcdClient client, KeyRange range, WatchRead
 {
     private bool? _isTrusted;
 
-    /// <summary>Returns the highest revision at which the range is known to be as in the view.</summary>
+    /// <summary>
+    /// Returns the highest revision at which the cluster's range is known to have the same content as the view.
+    /// </summary>
     /// <param name="reported">The revision of the report; 0 if the stream gets none.</param>
     public async Task<long> ConfirmAsync(CacheView view, long reported, CancellationToken cancellation)
     {
-        // A report that is not newer than the watch may have been made before it, for the other watches of its stream.
+        // A progress report counts only if its revision is later than the one at which the member confirmed this watch. An
+        // earlier one may have been made for the other watches of the shared stream, before this watch existed.
         if (reported > reader.ConfirmedAt && (_isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false)) == true)
         {
             return reported;
         }
 
-        // If no key is newer than the view, nothing was put. If the number of keys is also the same, nothing was deleted.
+        // The report cannot be trusted, so ask the cluster. If no key in the range is newer than the view, nothing was put. If
+        // the number of keys is also the same, nothing was deleted.
         var request = new TxnRequest
         {
             Compare =
@@ -50,7 +54,10 @@ internal sealed class CacheProgress(EtcdClient client, KeyRange range, WatchRead
         }
     }
 
-    /// <summary>Returns whether the member's version sends its reports in order; null if it does not tell its version.</summary>
+    /// <summary>
+    /// Returns whether the member runs a version that sends a progress report only after the changes that it covers; null if the
+    /// version could not be read.
+    /// </summary>
     private async Task<bool?> AskMemberAsync(CancellationToken cancellation)
     {
         try
@@ -61,7 +68,7 @@ internal sealed class CacheProgress(EtcdClient client, KeyRange range, WatchRead
         }
         catch (RpcException error)
         {
-            // The old versions tell their status to everybody.
+            // The affected old versions answer a status request from any user, so a member that denies it must be a newer one.
             return error.StatusCode == StatusCode.PermissionDenied ? true : null;
         }
     }

@@ -9,6 +9,18 @@ namespace Quorate.Client;
 /// A copy of a range that a watch keeps up to date. It recovers from every error. Whenever its watch was interrupted, it reads
 /// the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one revision.
 /// </summary>
+/// <remarks>
+/// <para>
+/// The invariant is that a view equals the cluster's range at the view's revision. The first view is read in pages that all name
+/// the same revision. Each later view results from applying whole revisions, in order, from a watch that starts no later than the
+/// next revision. A view advances without changes only if <c>CacheProgress</c> confirms that there were none.
+/// </para>
+/// <para>
+/// A watch that simply resumed after an interruption could break this. After a restore from a snapshot, the cluster uses the same
+/// revision numbers for different changes, and the cache would apply them to a state that the cluster no longer has. That is why
+/// every interruption leads to a new read.
+/// </para>
+/// </remarks>
 public class EtcdCache : IAsyncDisposable
 {
     private const int PageSize = 1000;
@@ -24,7 +36,7 @@ public class EtcdCache : IAsyncDisposable
     private volatile CacheView? _current;
     private volatile WatchReader? _reader;
 
-    /// <summary>Why the cluster refuses the cache; null if it does not.</summary>
+    /// <summary>The error with which the cluster currently refuses the cache's read or watch; null if there is none.</summary>
     private volatile EtcdException? _refusal;
 
     /// <summary>Ends the current watch. Each reading of the range has a new one.</summary>
@@ -32,8 +44,10 @@ public class EtcdCache : IAsyncDisposable
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// The client's number of revision reports when the watch was interrupted; <see cref="Never"/> while it runs. Revisions that
-    /// the client got later may belong to a restored cluster, so the cache cannot compare them with its own.
+    /// The value of <c>ClusterConnection.RevisionReports</c> when the watch was interrupted; <see cref="Never"/> while the watch
+    /// runs. A revision that the client received after the interruption may come from a restored cluster. The stale view may have
+    /// a higher number and still lack that change, so a caller who waits for such a revision must wait until the range has been
+    /// read again.
     /// </summary>
     private long _interruptedAt = Never;
 
@@ -75,7 +89,8 @@ public class EtcdCache : IAsyncDisposable
             long now = await Client.GetRevisionAsync(_range.Key, cancellation).ConfigureAwait(false);
             if (now < before)
             {
-                // The watch has not noticed the restore yet, or never will because a proxy has resumed it.
+                // The revision has gone back, so the cluster was restored. The watch has not noticed that yet, and never will if
+                // a proxy has resumed it without interrupting the client's stream.
                 Client.Connection.Log.ClusterRestored(now, before);
                 Abandon(watching);
             }
@@ -170,7 +185,10 @@ public class EtcdCache : IAsyncDisposable
         }
     }
 
-    /// <summary>Several threads must not throw the same object.</summary>
+    /// <summary>
+    /// Copies an error for one caller. Throwing modifies an exception's stack trace, so several threads must not throw the same
+    /// object.
+    /// </summary>
     private static EtcdException Copy(EtcdException error) =>
         new(error.Code, error.Message, error) { Advice = error.Advice, IsTransient = error.IsTransient };
 
@@ -217,7 +235,8 @@ public class EtcdCache : IAsyncDisposable
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _watching.Token);
 
-        // While a watch waits for its first revision, etcd reports no progress to the others. So it repeats the known one.
+        // Start at the revision that the view already has, not at the next one. While a watch waits for a future revision, etcd
+        // reports no progress to the other watches on its stream. The repeated events are ignored below.
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {

@@ -119,7 +119,7 @@ public partial class EtcdClient
         }
         catch (EtcdConditionException error) when (leadership.IsHeld.Equals(error.Condition))
         {
-            // The transaction can learn of the loss before the watch does.
+            // A transaction that requires the leadership can fail before the watch on the leader's key has reported the loss.
             return Lost;
         }
         catch (OperationCanceledException) when (leadership.IsLost && !cancellation.IsCancellationRequested)
@@ -132,7 +132,7 @@ public partial class EtcdClient
         }
         finally
         {
-            // The function has returned, so its token is not cancelled by the end of the leadership.
+            // Unlink the function's token first. The function has returned, and resigning must not cancel its token afterwards.
             stop.Dispose();
             await leadership.EndAsync().ConfigureAwait(false);
         }

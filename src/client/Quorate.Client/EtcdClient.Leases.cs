@@ -60,7 +60,8 @@ public partial class EtcdClient
     /// </param>
     public virtual async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
-        // The request can be repeated: if the first one created a lease without an answer, that lease expires by itself.
+        // The request is safe to repeat. If an earlier attempt created a lease but its response was lost, that lease has no keys
+        // and simply expires.
         (LeaseInfo lease, long asked) = await GrantLeaseAsync(ttl ?? TimeSpan.FromSeconds(60), 0, mayRepeat: true, cancellation)
             .ConfigureAwait(false);
         return new EtcdSession(this, Connection.Leases.Keep(lease.Id, lease.GrantedTtl, asked));
@@ -116,7 +117,10 @@ public partial class EtcdClient
         CallAsync(new LeaseKeepAliveRequest { ID = id }, static (calls, options, request) =>
             DuplexCalls.AsUnary(() => new Lease.LeaseClient(calls).LeaseKeepAlive(options), request), isRead: true, cancellation);
 
-    /// <returns>The lease, and the timestamp of the request. The member may have created the lease right then.</returns>
+    /// <returns>
+    /// The lease, and the timestamp at which the last attempt was sent. The member cannot have started the lease's time earlier,
+    /// so it is safe to count the time to live from there.
+    /// </returns>
     private async Task<(LeaseInfo Lease, long Asked)> GrantLeaseAsync(TimeSpan ttl, long id, bool mayRepeat,
         CancellationToken cancellation)
     {

@@ -48,8 +48,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Adds a member or a learner, and waits if the cluster is not ready for that. It is not for 5 seconds after a member has
-    /// connected, so a cluster that has just started refuses new members.
+    /// Adds a member or a learner, and waits while the cluster is not ready for that. A cluster refuses new members for 5 seconds
+    /// after one of its members has connected, which includes the first seconds after its start.
     /// </summary>
     /// <param name="wait">How long to repeat a refused request; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
     public virtual Task<MemberAddition> AddMemberAsync(IEnumerable<string> peerUrls, bool isLearner, TimeSpan wait,
@@ -101,7 +101,8 @@ public partial class EtcdClient
         {
             try
             {
-                // The first members of a cluster have their names before they start. Only a start brings the client URLs.
+                // The founding members of a cluster have names even before they start, so a name proves nothing. A member
+                // publishes its client URLs only when it has started.
                 MemberInfo member = (await ListMembersAsync(cancellation).ConfigureAwait(false))
                     .FirstOrDefault(each => each.Id == id) ?? throw EtcdErrors.MemberNotFound;
                 if (member.ClientUrls.Count > 0)
@@ -111,7 +112,8 @@ public partial class EtcdClient
             }
             catch (EtcdException error) when (error.IsTransient)
             {
-                // A new voter can be needed for the quorum, which then returns when it has started.
+                // The quorum may depend on the new voter. The cluster is then unavailable until that member has started, so keep
+                // waiting.
             }
 
             await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
@@ -178,7 +180,8 @@ public partial class EtcdClient
             {
                 if (isEndless || wait > TimeSpan.Zero)
                 {
-                    // A change that times out may still take effect, so wait for a leader with a read.
+                    // First wait for a leader with a read, which is safe to repeat. A change that was sent without a leader could
+                    // time out and still take effect later, and so could not be repeated.
                     await ListMembersAsync(cancellation).ConfigureAwait(false);
                 }
 

@@ -59,7 +59,8 @@ public partial class EtcdClient
             bool isValid = false;
             try
             {
-                // The cluster may have been restored between the read and the start of the watch.
+                // If the watch was interrupted while it started, the cluster may have been restored since the read. Read the same
+                // revision again, and start over unless it still has the same content.
                 isValid = !watch.WasInterrupted || ReferenceEquals(present.Pairs, present.ReplacedBy(
                     await EtcdCache.ListAsync(this, range, cancellation, present.Revision).ConfigureAwait(false)).Pairs);
             }

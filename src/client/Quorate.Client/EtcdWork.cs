@@ -58,7 +58,8 @@ public class EtcdWork
         EtcdPair? pair = Known.GetValueOrDefault(key) ?? await ReadAsync(key, cancellation).ConfigureAwait(false);
         lock (_lock)
         {
-            // The commit checks only one version of a key, so all its readers must get that one.
+            // Another task may have read the same key meanwhile. The commit checks only one version of each key, so all readers
+            // must get the version that was recorded first.
             _reads.TryAdd(key, pair);
             return ValueOf(_reads[key]);
         }
@@ -144,7 +145,8 @@ public class EtcdWork
         EtcdTransaction transaction = new EtcdTransaction().If([.. conditions]).Then([.. _writes.Select(write =>
             write.Value.Value is { } value ? Operation.Put(write.Key, value, write.Value.Lease) : Operation.Delete(write.Key))]);
 
-        // These results tell a false requirement from a conflict, at the revision at which the commit failed.
+        // If the commit fails, evaluate each required condition by itself in the same transaction. The results show whether a
+        // requirement was false, which is an error, or only a key has changed, which causes another attempt.
         transaction = transaction.Else([.. _required.Select(each => Operation.Nested(new EtcdTransaction().If(each)))]);
         return SeesOneRevision ? transaction.Else([.. _reads.Keys.Select(key => Operation.Get(key))]) : transaction;
     }
@@ -158,7 +160,8 @@ public class EtcdWork
         long first = Interlocked.CompareExchange(ref _firstRevision, read.Revision, 0);
         if (SeesOneRevision && options.Revision == 0 && first != 0 && first != read.Revision)
         {
-            // A parallel read has fixed another revision meanwhile.
+            // All reads must see one revision, and a concurrent first read has chosen a different one. Read again at that
+            // revision.
             return await ReadAsync(key, cancellation).ConfigureAwait(false);
         }
 

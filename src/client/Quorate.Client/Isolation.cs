@@ -6,15 +6,17 @@ namespace Quorate.Client;
 /// </summary>
 public enum Isolation
 {
-    /// <summary>Changes of the keys that it has read, and of the keys that it writes. All reads see the same revision.</summary>
+    /// <summary>
+    /// The function runs again if a key that it has read or that it writes was changed. All reads see the same revision.
+    /// </summary>
     SerializableSnapshot,
 
-    /// <summary>Changes of the keys that it has read. All reads see the same revision.</summary>
+    /// <summary>The function runs again if a key that it has read was changed. All reads see the same revision.</summary>
     Serializable,
 
-    /// <summary>Changes of the keys that it has read. Two reads may see different revisions.</summary>
+    /// <summary>The function runs again if a key that it has read was changed. Two reads may see different revisions.</summary>
     RepeatableReads,
 
-    /// <summary>None. The writes are still committed together.</summary>
+    /// <summary>Changes by other clients never make the function run again. The writes are still committed together.</summary>
     ReadCommitted,
 }

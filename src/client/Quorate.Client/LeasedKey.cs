@@ -6,10 +6,21 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>
-/// A key that a session holds, for a lock, a leadership or a registration. A request without an answer may still arrive at any
-/// later time, so each write has a condition on the state that it is meant to change. Others can delete the key while the lease
-/// lives, so its holder watches it.
+/// A key that is attached to the lease of a session, for a lock, a leadership or a registration. Other clients can delete the key
+/// while the lease lives, so its holder watches it.
 /// </summary>
+/// <remarks>
+/// <para>
+/// A request that timed out may still be applied at any later time. Such a late request must never undo a newer one. So a put
+/// requires the modification revision that it is meant to replace, and a deletion requires the creation revision of the key that
+/// it is meant to delete. Revisions only grow, so once the key has moved on, every delayed copy fails its condition. For the same
+/// reason these requests can be retried like reads.
+/// </para>
+/// <para>
+/// The exception is a put that creates the key. Its condition, that the key is missing, becomes true again after a deletion.
+/// <c>MayReturn</c> records that risk, and the name of such a lock key is not used again.
+/// </para>
+/// </remarks>
 internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
 {
     /// <summary>A put gives up if others change the key so many times between its attempts.</summary>
@@ -18,7 +29,10 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     private readonly SemaphoreSlim _writing = new(1, 1);
     private long _modRevision;
 
-    /// <summary>The revision of the last put that succeeded. A key with an older one comes from a restore.</summary>
+    /// <summary>
+    /// The revision of the last put that succeeded. If the key has an older modification revision, the cluster was restored from
+    /// a snapshot.
+    /// </summary>
     private long _lastPut;
 
     public EtcdSession Session => session;
@@ -27,12 +41,15 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     public long CreateRevision { get; private set; }
 
     /// <summary>
-    /// A request to create the key got no answer. No condition can stop it, because a deleted key leaves no trace. It can
-    /// create the key again for as long as the lease lives.
+    /// Whether a request to create the key got no answer, and so may still be applied. Its condition cannot stop it after the key
+    /// was deleted, because a deleted key looks like one that never existed. So the key can reappear for as long as the lease
+    /// lives.
     /// </summary>
     public bool MayReturn { get; private set; }
 
-    /// <summary>False as long as every request was refused before it did anything.</summary>
+    /// <summary>
+    /// Whether any request may have been applied. It is false as long as all of them were refused without an effect.
+    /// </summary>
     public bool MayExist { get; private set; }
 
     private EtcdClient Client => session.Client;
@@ -80,7 +97,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                     (_modRevision, CreateRevision) = (modified, created);
                     if (present.Value.Span.SequenceEqual(value.Memory.Span))
                     {
-                        // An earlier copy of the request has done it.
+                        // The key already has this lease and this value: an earlier attempt succeeded, and only its response was
+                        // lost.
                         Volatile.Write(ref _lastPut, modified);
                         return result;
                     }

@@ -7,6 +7,18 @@ namespace Quorate.Client;
 /// NAME/LEASE and is attached to that lease. etcd's clients in other languages use the same keys (spec 03 §7.1), so all of them
 /// wait for each other.
 /// </summary>
+/// <remarks>
+/// <para>
+/// An entry holds the lock when fewer than <c>MaxHolders</c> blocking entries are older than it. A new key always gets a higher
+/// creation revision than all existing ones, so the set of older entries can only shrink. An entry that has once seen itself at
+/// the front therefore stays there until its own key is deleted, and two entries of an exclusive lock cannot both be at the
+/// front.
+/// </para>
+/// <para>
+/// The older entries are read in a linearizable transaction that also checks that the entry's own key still exists. Without that
+/// check, an entry whose lease had expired could find nobody ahead of it and take the lock together with its successor.
+/// </para>
+/// </remarks>
 internal sealed class LockQueue
 {
     private const int LimitGrowth = 16;
@@ -25,7 +37,10 @@ internal sealed class LockQueue
     /// <summary>The number of entries that may hold the lock at once. It is more than one for a semaphore.</summary>
     public int MaxHolders { get; init; } = 1;
 
-    /// <summary>The value of the entries that a new one has to wait for, such as those of writers; null for all.</summary>
+    /// <summary>
+    /// If set, a new entry waits only for older entries with this value, as a reader waits only for writers. With null, it waits
+    /// for all older entries.
+    /// </summary>
     public EtcdBytes? BlockingValue { get; init; }
 
     /// <summary>Every key in the range counts as an entry, as in etcd's own client.</summary>

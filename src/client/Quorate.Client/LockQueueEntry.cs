@@ -8,9 +8,18 @@ namespace Quorate.Client;
 /// One attempt to get a lock or a leadership, from the put of its key in a <see cref="LockQueue"/> to the deletion. Tasks of the
 /// same session take turns (<see cref="LocalTurns"/>).
 /// </summary>
+/// <remarks>
+/// Mutual exclusion follows from the order of the keys (see <see cref="LockQueue"/>), provided that no two attempts share a key.
+/// A key is named after the lease, so only one task of a session may use it at a time. The turn is passed on only after the key
+/// was deleted, its name was retired, or the session has ended. Otherwise the next task could adopt a key that a delayed deletion
+/// then removes, or a delayed put could leave a key that blocks the queue and that nobody deletes.
+/// </remarks>
 internal sealed class LockQueueEntry
 {
-    /// <summary>Most locks are released sooner, and then they need no watch.</summary>
+    /// <summary>
+    /// How long an entry exists before it starts to watch its own key for a deletion. Most locks are released sooner, and then
+    /// need no watch.
+    /// </summary>
     private static readonly TimeSpan s_watchDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly EtcdSession _session;
@@ -62,7 +71,10 @@ internal sealed class LockQueueEntry
         }
     }
 
-    /// <summary>Like <see cref="Lost"/> for an entry that owns its session, but it does not start the watch early.</summary>
+    /// <summary>
+    /// Like <see cref="Lost"/> for an entry that owns its session, except that reading it does not start the watch on the key at
+    /// once.
+    /// </summary>
     public CancellationToken Ended => _end.Token;
 
     public bool IsLost => _hasLeft ? _wasLost : _end.IsLoss;
@@ -145,7 +157,7 @@ internal sealed class LockQueueEntry
         _ = _left.CancelAsync();
         if (_ownsSession)
         {
-            // Without the lease, the cluster refuses every put that is still on its way.
+            // Revoking the lease deletes the key. It also makes the cluster refuse any delayed put, since that names the lease.
             await _session.DisposeAsync().ConfigureAwait(false);
         }
         else if (_key is not null && !_session.Lost.IsCancellationRequested)
@@ -194,7 +206,7 @@ internal sealed class LockQueueEntry
         return true;
     }
 
-    /// <summary>Returns true if the key is gone for good.</summary>
+    /// <summary>Tries to delete the key. Returns true only if it is gone and no delayed put can create it again.</summary>
     private async Task<bool> TryDeleteAsync(LeasedKey key)
     {
         if (!key.MayExist && !_session.IsResumed)
@@ -204,7 +216,8 @@ internal sealed class LockQueueEntry
 
         if (key is { MayReturn: true, CreateRevision: 0 })
         {
-            // The put has just failed. The caller should not have to wait for a second call to fail.
+            // The put got no answer, so the cluster is probably unreachable, and the key has to be retired in any case. Leave the
+            // deletion to the background, instead of making the caller wait for a second call to fail.
             return false;
         }
 
@@ -215,7 +228,7 @@ internal sealed class LockQueueEntry
         }
         catch (Exception error) when (error is EtcdException or ObjectDisposedException or OperationCanceledException)
         {
-            // A put that the cluster has refused for this reason has left nothing behind.
+            // If the user has no permission for this key and no put has succeeded, the put was denied too, so there is no key.
             return key.CreateRevision == 0 && error is EtcdException refusal && refusal.Is(ErrorTraits.Denied);
         }
     }
@@ -282,7 +295,10 @@ internal sealed class LockQueueEntry
             && !_session.UnusedKeys.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
     }
 
-    /// <summary>Returns false if a read after the end of the wait shows that the lock is taken.</summary>
+    /// <summary>
+    /// Waits until the entry holds the lock, and returns true. Once <paramref name="wait"/> is cancelled, it reads the queue one
+    /// last time, and returns false if the lock is still taken.
+    /// </summary>
     private async Task<bool> WaitAsync(LeasedKey key, CancellationToken wait, CancellationToken stop)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(wait, stop);
@@ -338,7 +354,7 @@ internal sealed class LockQueueEntry
     {
         lock (_leaving)
         {
-            // After the entry has left, its signal may belong to another entry.
+            // Once the entry has released the lock, the disappearance of its key is expected and must not be reported as a loss.
             if (_hasLeft || !_end.Raise(isLoss: true))
             {
                 return;

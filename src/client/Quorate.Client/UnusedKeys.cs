@@ -4,22 +4,24 @@ using Quorate.Client.Leasing;
 namespace Quorate.Client;
 
 /// <summary>
-/// The lock keys that a session no longer uses. If one exists, it blocks its lock for as long as the session lives, so one loop
-/// looks for them among the keys of the lease. There are two kinds:
-/// <list type="bullet">
-/// <item>
-/// A released key was deleted, and may be used again. A restore from a snapshot can bring it back; it is then retired. The loop
-/// looks whenever the renewal of the lease was interrupted, and once in each time to live, because a proxy can hide that.
-/// </item>
-/// <item>
-/// A retired key may exist at any time: its deletion failed, or a put without an answer may still arrive. The session never uses
-/// it again. The loop looks for it at least every two seconds, and deletes it.
-/// </item>
-/// </list>
+/// <para>
+/// Tracks the lock keys that a session no longer uses. If such a key reappears, nobody would release it, and it would block its
+/// lock for as long as the session lives. So a background loop looks for them among the keys of the lease. There are two kinds:
+/// </para>
+/// <para>
+/// A released key was deleted, and may be used again. A restore from a snapshot can bring it back, and it is then retired. The
+/// loop checks for that whenever the renewal of the lease was interrupted, and also once in each time to live, because a proxy
+/// can hide an interruption.
+/// </para>
+/// <para>
+/// A retired key may exist or appear at any time, because its deletion failed or a put without an answer may still arrive. The
+/// session never uses its name again, so the loop can delete it without any risk of deleting a lock that is held. It checks for
+/// retired keys at least every two seconds.
+/// </para>
 /// </summary>
 internal sealed class UnusedKeys(EtcdSession session)
 {
-    /// <summary>Limits the memory of a session that uses ever new lock names.</summary>
+    /// <summary>The most released keys to remember. It limits the memory of a session that keeps using new lock names.</summary>
     private const int MaxReleased = 10_000;
 
     private static readonly TimeSpan s_longestInterval = TimeSpan.FromMinutes(1);
@@ -28,7 +30,7 @@ internal sealed class UnusedKeys(EtcdSession session)
     private volatile TaskCompletionSource _wanted = new();
     private int _isRunning;
 
-    /// <summary>The creation revision that each released key had last. The dictionary is its own lock.</summary>
+    /// <summary>The creation revision that each released key last had. Access is guarded by locking the dictionary.</summary>
     private Dictionary<EtcdBytes, long> Released => session.Lease.ReleasedKeys;
 
     private ConcurrentDictionary<EtcdBytes, bool> Retired => session.Lease.RetiredKeys;
@@ -41,7 +43,8 @@ internal sealed class UnusedKeys(EtcdSession session)
     {
         lock (Released)
         {
-            // The suffix is new, because the number of retired keys rises when a key with it is retired.
+            // The suffix is the number of retired keys. It cannot name a retired key, because retiring a key with this suffix
+            // raises that number, and the number never falls.
             string key = IsRetired(usualKey) ? $"{usualKey}-{Retired.Count}" : usualKey;
             Released.Remove(session.Client.FullKey(key), out long created);
             return (key, created);
@@ -141,7 +144,8 @@ internal sealed class UnusedKeys(EtcdSession session)
         }
         catch (EtcdException error) when (error.IsTransient || Retired.IsEmpty)
         {
-            // A lasting error is logged only if a key has to be deleted.
+            // A permanent error, such as a missing permission, is ignored while there is no retired key to delete. Otherwise it
+            // propagates to the loop, which logs it.
             return !error.IsTransient;
         }
     }

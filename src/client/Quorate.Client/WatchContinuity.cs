@@ -12,14 +12,18 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     private long _revision;
     private bool _isStarted;
 
-    /// <summary>The last known change of a single key: 0 if the key was missing, and null if nothing is known.</summary>
+    /// <summary>
+    /// For a watch on a single key, the revision of that key's last known change: 0 if the key was missing, and null if nothing
+    /// is known.
+    /// </summary>
     private long? _changedAt;
 
     public void Record(WatchResponse response)
     {
         _cluster = response.Header.ClusterId != 0 ? response.Header.ClusterId : _cluster;
 
-        // etcd's proxy confirms a watch that it shares with the next revision, which the cluster has not reached yet.
+        // When etcd's proxy adds a watch to one that it already has, its confirmation carries the next revision, which the
+        // cluster has not reached yet. Subtract one, or a later confirmation could look like a step back.
         _revision = Math.Max(_revision, response.Header.Revision - (response.Created ? 1 : 0));
         if (response.Events.Count > 0)
         {
@@ -54,7 +58,9 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     /// <summary>
     /// Returns the revision at which a watch can continue although the revision <paramref name="next"/> was compacted; null if it
     /// cannot. That is possible for a single key that still had its last known value at the compacted revision. An older value
-    /// comes from a restore, which marks the history as compacted to end the watches.
+    /// comes from a restore, which marks the history as compacted to end the watches. Skipping is safe because the key exists at
+    /// the compacted revision and was last changed before <paramref name="next"/>, so the removed history has no event for it.
+    /// For a range, a deletion could have been missed.
     /// </summary>
     public async Task<long?> SkipCompactionAsync(long next, long compacted, CancellationToken cancellation)
     {
@@ -77,7 +83,10 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
         }
     }
 
-    /// <summary>The member may only be behind. A linearizable read shows whether the whole cluster is.</summary>
+    /// <summary>
+    /// Returns whether the revision of the whole cluster is below one that the watch has seen. A low revision from one member may
+    /// only mean that this member lags, so a linearizable read decides.
+    /// </summary>
     private async Task<bool> HasGoneBackAsync(CancellationToken cancellation)
     {
         try

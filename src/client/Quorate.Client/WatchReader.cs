@@ -10,6 +10,14 @@ namespace Quorate.Client;
 /// Reads one watch over any number of connections. It remembers the last revision that it has received. If a stream ends or the
 /// member loses its leader, it continues at another member with the next revision. So no change is repeated or skipped.
 /// </summary>
+/// <remarks>
+/// The invariant is that the caller has received every matching event before the revision <c>_next</c>, and none from that
+/// revision on. <c>_next</c> moves past a revision only when its events are returned, or when a progress report shows that it had
+/// none, and each new stream starts at <c>_next</c>. This relies on responses that contain whole revisions: resuming after half
+/// of a revision would lose the other half. A watch without a start revision sets <c>_next</c> from its confirmation, or it would
+/// miss the changes made while it reconnects. A restore replaces the history itself, which <c>Continuity</c> and
+/// <c>EndsAfterInterruption</c> deal with.
+/// </remarks>
 internal sealed class WatchReader : IDisposable
 {
     private const int MostTokens = 3;
@@ -137,7 +145,9 @@ internal sealed class WatchReader : IDisposable
 
                 if (_subscription is { IsDisplaced: true } && !_route!.Connection.IsRetired)
                 {
-                    // The member has not failed. But a reader that fell behind may have missed a restore behind a load balancer.
+                    // The client itself has moved the watch off its stream, so reopen it at the same member. If its reader had
+                    // fallen behind, treat that as an interruption: behind a load balancer, the new stream may reach a restored
+                    // cluster.
                     Close();
                     if (EndsAfterInterruption && Group == WatchSubscription.CatchingUp)
                     {
@@ -297,7 +307,8 @@ internal sealed class WatchReader : IDisposable
         (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
         if (!response.Created)
         {
-            // A shared stream decides itself which of its progress reports hold.
+            // A progress report for a whole shared stream may not apply to this watch. StreamProgress decides that, and Close
+            // uses its result.
             if (Purpose is null || response.WatchId != SharedWatchStream.AllWatches)
             {
                 Advance(response);
@@ -351,8 +362,8 @@ internal sealed class WatchReader : IDisposable
         ClusterConnection.IsStale(error) && _tokens++ < MostTokens && Cluster.TryReauthenticate(error, _route?.Token);
 
     /// <summary>
-    /// Handles a refusal for lack of room. The watch tries the other members. If they refuse too, it waits for room, unless a
-    /// user is waiting for its start.
+    /// Handles a refusal because a limit or the member's memory is exhausted, and returns whether to try again. The watch tries
+    /// the other members first. If all refuse, it pauses and retries, unless a user is still waiting for its start.
     /// </summary>
     private async Task<bool> TryOutlastAsync(EtcdException refusal)
     {
@@ -443,7 +454,10 @@ internal sealed class WatchReader : IDisposable
         Interrupted?.Invoke(refusal);
     }
 
-    /// <summary>The next attempt may reach another process. That matters only if the watch has already run.</summary>
+    /// <summary>
+    /// Closes the stream after a refusal. The next attempt may reach another process, with a restored history, so for a watch
+    /// that has already started this counts as an interruption.
+    /// </summary>
     private void CloseRefused()
     {
         if (_isStarted && !WasInterrupted)

@@ -23,7 +23,10 @@ internal sealed class Acquirer(EtcdClient client, TimeSpan ttl, LockQueue queue,
     public ValueTask<EtcdDistributedSynchronizationHandle> AcquireAsync(TimeSpan? timeout, CancellationToken cancellation) =>
         ToHandleAsync(EnterAsync(Checked(timeout), cancellation))!;
 
-    /// <remarks>The caller's thread makes the handle, so that no task keeps an abandoned one from being collected.</remarks>
+    /// <remarks>
+    /// The handle is created on the caller's thread, after the task has ended. If it were the task's result, the task could keep
+    /// it reachable, and a handle that the caller has abandoned would not be finalized and release its lock.
+    /// </remarks>
     public EtcdDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellation) =>
         ToHandle(Task.Run(() => TryEnterAsync(Checked(timeout), cancellation)).GetAwaiter().GetResult());
 
@@ -60,7 +63,8 @@ internal sealed class Acquirer(EtcdClient client, TimeSpan ttl, LockQueue queue,
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.SessionExpired && !role.Memory.IsEmpty)
         {
-            // Only the exclusive lock has a counterpart in etcd whose error it keeps.
+            // An exclusive lock, which has no role, keeps the error that etcd's own lock reports. Semaphores and reader-writer
+            // locks have no counterpart in etcd, so they get a clearer message.
             throw new EtcdException(StatusCode.Unavailable,
                 "the place in the queue was lost: its lease expired because no member could be reached, or was revoked", error);
         }

@@ -39,7 +39,8 @@ public static class EtcdClientConfiguration
             (settings.ConnectionString, settings.Endpoints) = (given, endpoints is [] ? null : endpoints);
             EtcdClientOptions options = settings.ToOptions();
 
-            // An empty value is usually a variable that was not filled in. It must not stand for the local member.
+            // An empty value usually comes from a variable that was not filled in. Refuse it, because the client would otherwise
+            // fall back to its default endpoint on localhost.
             bool isEmpty = section.GetChildren().Any(each => each.Key.Equals(Endpoints, StringComparison.OrdinalIgnoreCase))
                 || given?.Trim() is "";
             return isEmpty && options is { Endpoints.Count: 0, DiscoveryDomain: null }
@@ -67,7 +68,10 @@ public static class EtcdClientConfiguration
         return settings;
     }
 
-    /// <summary>If a misspelled setting were skipped, the client would use a default, such as the local member.</summary>
+    /// <summary>
+    /// Refuses unknown settings. If a misspelled one were ignored, the client would silently use a default, such as the endpoint
+    /// on localhost.
+    /// </summary>
     private static void CheckNames(IConfigurationSection section)
     {
         foreach (IConfigurationSection setting in WithoutComments(section))
@@ -99,8 +103,9 @@ public static class EtcdClientConfiguration
     }
 
     /// <summary>
-    /// Whether the list comes from a later provider than the single value. A section does not tell its providers. There the value
-    /// wins, because it usually comes from the environment.
+    /// For a setting that exists both as a list and as a single value, returns whether the list comes from a later provider and
+    /// so takes precedence. If the configuration is only a section, its providers are not accessible. The single value then wins,
+    /// because it usually comes from the environment.
     /// </summary>
     private static bool IsListLater(IConfiguration configuration, string path)
     {

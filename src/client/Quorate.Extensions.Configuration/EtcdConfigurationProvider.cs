@@ -57,7 +57,8 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
                 await _client.DisposeAsync().ConfigureAwait(false);
             });
 
-            // The loop waits for its subscribers, and the caller may be one of them.
+            // Do not wait while subscribers are being notified. The caller may be one of them, and the loop waits for it to
+            // return, so waiting for the loop would deadlock.
             if (!_isNotifying)
             {
                 closed.GetAwaiter().GetResult();

@@ -74,7 +74,8 @@ internal sealed partial class SettingNames(ILogger logger)
                     return before with { Text = text };
                 }
 
-                // Templates and IPv6 addresses have brackets too.
+                // Log an error only if the value really looks like JSON. Other values, such as templates and IPv6 addresses, have
+                // brackets too.
                 if (JsonStart().IsMatch(trimmed))
                 {
                     LogMalformed(pair.KeyText, "it is taken as text", LineOf(error));
@@ -112,13 +113,17 @@ internal sealed partial class SettingNames(ILogger logger)
 
     private static string Join(string name, string rest) => name.Length == 0 ? rest : ConfigurationPath.Combine(name, rest);
 
-    /// <summary>The parser's message is not logged, because it can quote secrets.</summary>
+    /// <summary>
+    /// Returns the line at which parsing failed. Only this number is logged, because the parser's message can quote secrets.
+    /// </summary>
     private static long LineOf(Exception error) => 1 + ((error as JsonException)?.LineNumber ?? 0);
 
     [GeneratedRegex("""^[\[{\s]*["']""")]
     private static partial Regex JsonStart();
 
-    /// <summary>What a damaged object still shows: a quoted name with a colon, or nothing at all.</summary>
+    /// <summary>
+    /// Matches what is typically left of a damaged JSON object: a quoted name followed by a colon, or an empty text.
+    /// </summary>
     [GeneratedRegex("""^$|[^\\]["']\s*:""")]
     private static partial Regex JsonRemains();
 

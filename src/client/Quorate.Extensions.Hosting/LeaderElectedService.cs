@@ -21,7 +21,10 @@ internal sealed partial class LeaderElectedService<
     private readonly ShutdownBudget _budget = services.GetRequiredService<ShutdownBudget>();
     private readonly SemaphoreSlim _leading = new(1, 1);
 
-    /// <summary>Waits for the worker as long as the host allows, but for the cluster only within the budget.</summary>
+    /// <summary>
+    /// Waits for the worker to stop for as long as the host allows. It then waits for the resignation, which needs the cluster,
+    /// only as long as the <c>ShutdownBudget</c> allows.
+    /// </summary>
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         Task resigned = base.StopAsync(cancellationToken);
@@ -82,7 +85,8 @@ internal sealed partial class LeaderElectedService<
         await running.WaitAsync(options.Ttl, client.Options.TimeProvider, hostStopping)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // A host that stops has its own time limit, and no reason to give the leadership away from a worker that still runs.
+        // The worker has not stopped in time, so give up on it and resign. That does not apply while the host is stopping: the
+        // host has its own time limit, and resigning would let another host start its worker while this one still runs.
         if (!running.IsCompleted && !hostStopping.IsCancellationRequested)
         {
             _ = overdue.CancelAsync();
@@ -127,7 +131,8 @@ internal sealed partial class LeaderElectedService<
         }
         catch (Exception error)
         {
-            // Libraries report a cancellation with exceptions of their own, so any may follow the end of the leadership.
+            // An error after the end of the leadership never stops the host, because libraries report a cancellation with all
+            // kinds of exceptions of their own.
             bool isOver = term.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
             throw new WorkerException(error) { IsFatal = !isOver && error is not (EtcdException or OperationCanceledException) };
         }
@@ -136,7 +141,8 @@ internal sealed partial class LeaderElectedService<
     private static async Task WorkAsync(TWorker worker, Leadership leadership, TaskCompletionSource stopping,
         CancellationToken term, CancellationToken overdue)
     {
-        // This method continues on the thread that ends the term, after the callbacks of the worker, which register later.
+        // Continuations of this source run synchronously, so this method resumes on the thread that cancels the term. Callbacks
+        // of a token run in reverse order, so those that the worker registers later have run by then.
         var over = new TaskCompletionSource();
         CancellationTokenRegistration ending = term.Register(over.SetResult);
         Task work = Task.CompletedTask;
@@ -158,7 +164,9 @@ internal sealed partial class LeaderElectedService<
             ending.Unregister();
             stopping.SetResult();
 
-            // A loss has a thread of its own, and must not wait for the pool. The thread that stops the host must not be blocked.
+            // After a loss of the leadership, this code runs on a dedicated thread, and stays on it so that a busy thread pool
+            // cannot delay the stop. Otherwise it may be on the thread that stops the host, which the worker must not block, so
+            // it yields.
             await Task.CompletedTask.ConfigureAwait(leadership.IsLost ? default : ConfigureAwaitOptions.ForceYielding);
             await worker.StopAsync(overdue).ConfigureAwait(false);
         }
@@ -177,7 +185,7 @@ internal sealed partial class LeaderElectedService<
     [LoggerMessage(2, LogLevel.Information, "This host is no longer the leader of {Name}")]
     private partial void LogOver(string name);
 
-    /// <summary>Tells the errors of a worker from those of the election.</summary>
+    /// <summary>Wraps an error of the worker, to distinguish it from an error of the election.</summary>
     private sealed class WorkerException(Exception cause) : Exception($"{typeof(TWorker).Name}: {cause.Message}", cause)
     {
         public bool IsFatal { get; init; }

@@ -11,12 +11,17 @@ internal sealed class ShutdownBudget
 {
     private static readonly TimeSpan s_withoutCallTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Enough for a cluster that has recovered meanwhile.</summary>
+    /// <summary>
+    /// The wait after an earlier revocation has timed out. It is still long enough if the cluster has recovered meanwhile.
+    /// </summary>
     private static readonly TimeSpan s_duringOutage = TimeSpan.FromMilliseconds(250);
 
     private readonly ConcurrentDictionary<EtcdClient, bool> _hasTimedOut = [];
 
-    /// <summary>After the wait, the revocation continues until the client is disposed.</summary>
+    /// <summary>
+    /// Waits for a revocation within the budget. If the time runs out, the revocation continues in the background until the
+    /// client is disposed.
+    /// </summary>
     public async Task WaitAsync(EtcdClient client, Task revocation, CancellationToken cancellation)
     {
         if (revocation.IsCompleted)
@@ -30,7 +35,8 @@ internal sealed class ShutdownBudget
         long start = time.GetTimestamp();
         await revocation.WaitAsync(limit, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // A revocation reports no failure, and its own timeout starts slightly earlier.
+        // A revocation that times out completes without an error, so the elapsed time has to show it. The margin is needed
+        // because the revocation's own timeout started slightly before this wait.
         _hasTimedOut[client] = time.GetElapsedTime(start) >= limit * 0.9;
     }
 }

@@ -41,7 +41,7 @@ internal sealed class EtcdResolver(EtcdClient client, string prefix, ResolverOpt
         }
         catch (Exception error) when (!_hasResolved && !_disposed.IsCancellationRequested)
         {
-            // Calls wait for the first result.
+            // The channel's calls wait for the resolver's first result. Report the failure, so that they fail instead of hanging.
             listener(Unavailable($"the hosts under {prefix} cannot be read: {error.Message}"));
             throw;
         }

@@ -14,7 +14,7 @@ internal sealed class EtcdResolverFactory(EtcdClient client, string prefix, ILog
     /// <exception cref="ArgumentException">The address names no service.</exception>
     public override Resolver Create(ResolverOptions options)
     {
-        // Only the first slash belongs to the URL: keys may begin with one.
+        // Remove only the first slash, which belongs to the URL. A second one is part of the key.
         string path = Uri.UnescapeDataString(options.Address.AbsolutePath).TrimEnd('/');
         return path is ['/', .. string service]
             ? new EtcdResolver(client, $"{prefix}{service}/", options, logger, _closing.Token)

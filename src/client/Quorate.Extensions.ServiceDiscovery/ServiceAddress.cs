@@ -34,7 +34,9 @@ internal sealed record ServiceAddress
         }
     }
 
-    /// <summary>An address without a scheme leaves the choice to its caller.</summary>
+    /// <summary>
+    /// Whether the host can be called with a scheme. An address that was registered without a scheme accepts any.
+    /// </summary>
     public bool Serves(string scheme) => _url.Scheme == AnyScheme || HasScheme(scheme);
 
     public bool HasScheme(string scheme) => _url.Scheme.Equals(scheme, StringComparison.OrdinalIgnoreCase);

@@ -26,7 +26,7 @@ internal sealed class EtcdGatewayList(EtcdClient client, IOptions<ClusterOptions
             .Select(gateway => gateway.ToGatewayUri())];
     }
 
-    // The interface still demands its methods without a token.
+    // The interface still requires these older overloads, which take no cancellation token.
     Task IGatewayListProvider.InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
 
     Task<IList<Uri>> IGatewayListProvider.GetGateways() => GetGatewaysAsync();

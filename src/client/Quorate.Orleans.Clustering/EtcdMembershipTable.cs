@@ -67,7 +67,7 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default) =>
         client.PutAsync(_keys.AliveOf(entry.SiloAddress), MembershipKeys.Text(entry.IAmAliveTime), cancellationToken);
 
-    // The interface still demands its obsolete methods without a token.
+    // The interface still requires these obsolete overloads, which take no cancellation token.
     Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) =>
         InitializeMembershipTableAsync(tryInitTableVersion);
 

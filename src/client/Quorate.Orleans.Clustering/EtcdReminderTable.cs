@@ -65,7 +65,7 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
     public Task TestOnlyClearTable(CancellationToken cancellationToken) =>
         client.DeleteAsync(KeyRange.Prefix(_all), cancellationToken);
 
-    // The interface still demands its methods without a token.
+    // The interface still requires these older overloads, which take no cancellation token.
     public Task<ReminderTableData> ReadRows(GrainId grainId) => ReadRows(grainId, default);
 
     public Task<ReminderTableData> ReadRows(uint begin, uint end) => ReadRows(begin, end, default);

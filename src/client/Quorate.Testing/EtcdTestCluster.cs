@@ -16,7 +16,10 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     private static readonly TimeSpan s_callTimeout = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>The longest time to wait for the renewal of a lease. Its client may reach none of the running members.</summary>
+    /// <summary>
+    /// The longest time to wait for the renewal of a lease. A limit is needed because the lease's client may be unable to reach
+    /// any running member.
+    /// </summary>
     private static readonly TimeSpan s_longestRenewal = TimeSpan.FromSeconds(2);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("etcd-").FullName;
@@ -142,7 +145,8 @@ public sealed class EtcdTestCluster : IAsyncDisposable
                 s_longestRenewal).ConfigureAwait(false);
         }
 
-        // The leader revokes expired leases with a short delay. It is asked directly, because a client may need a user.
+        // The leader revokes expired leases with a short delay, so wait for that. The members are inspected directly, because a
+        // call through a client would need a user if authentication is on.
         if (!await WaitAsync(() => _members.All(member => member.Server?.Member.Leases.HasExpiredLease() != true), s_callTimeout)
             .ConfigureAwait(false))
         {
@@ -166,7 +170,10 @@ public sealed class EtcdTestCluster : IAsyncDisposable
         Directory.Delete(_directory, recursive: true);
     }
 
-    /// <summary>Not every Windows has Unix sockets. Members must know each other's ports before they start.</summary>
+    /// <summary>
+    /// Finds free TCP ports for the peer URLs on Windows, where Unix sockets are not always available. Port 0 cannot be used,
+    /// because members must know each other's ports before they start.
+    /// </summary>
     private static string[] FreeLoopbackUrls(int count)
     {
         TcpListener[] listeners = [.. Enumerable.Range(0, count).Select(_ => new TcpListener(IPAddress.Loopback, 0))];

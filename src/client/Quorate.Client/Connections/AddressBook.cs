@@ -4,14 +4,17 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The addresses behind the endpoints of a client: a domain has host names in its SRV records, and a host name has IP addresses.
-/// Each name is resolved by itself, so a slow one delays no other. Until then, the name stands in the list for its addresses.
+/// Tracks the addresses behind the endpoints of a client: a domain has host names in its SRV records, and a host name has IP
+/// addresses. Each name is resolved independently, so a slow lookup delays no other. Until a name is resolved, the published list
+/// contains the name itself in place of its addresses.
 /// </summary>
 /// <param name="changed">Receives the whole list after each lookup, one call at a time.</param>
 internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver resolver, ClientLog log,
     Action<IEnumerable<EndpointAddress>> changed, Predicate<EndpointAddress> isConnected)
 {
-    /// <summary>Dials that follow each other this closely share a lookup.</summary>
+    /// <summary>
+    /// How long the result of a lookup is reused, so that connection attempts in quick succession share one lookup.
+    /// </summary>
     private static readonly TimeSpan s_fresh = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
@@ -45,8 +48,8 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
     }
 
     /// <summary>
-    /// Resolves the names that lead to an address again, because another host may have it by now. While the name servers are slow
-    /// or down, the address counts as confirmed.
+    /// Checks, before a connection is opened, that the names which led to an address still resolve to it, because the address may
+    /// belong to another host by now. While the name servers are slow or down, the address is assumed to be valid.
     /// </summary>
     /// <exception cref="SocketException">The address is outdated, or it is a name, which its addresses replace.</exception>
     public async Task ConfirmAsync(EndpointAddress address)
@@ -80,7 +83,10 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
 
     private static bool Has(List<Entry> entries, EndpointAddress address) => Walk(entries).Any(entry => entry.Address == address);
 
-    /// <summary>Keeps the known entries, and their order, because name servers rotate theirs.</summary>
+    /// <summary>
+    /// Combines the known entries with the result of a new lookup. Addresses that remain keep their entries and their order,
+    /// because name servers rotate the order of their answers, which must not look like a change.
+    /// </summary>
     private static List<Entry> Merge(List<Entry> known, IReadOnlyList<EndpointAddress> now) =>
     [
         .. known.Where(entry => now.Contains(entry.Address)),
@@ -101,7 +107,8 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
             IReadOnlyList<EndpointAddress> found = await resolver.ExpandAsync(name.Address, default).ConfigureAwait(false);
             lock (_lock)
             {
-                // The resolver reports success if the query for only one IP version has failed. That must close no connection.
+                // A lookup reports success even if the query for one IP version has failed. So if the result has no address of
+                // some version, keep the connected addresses of that version, whose connections would otherwise be closed.
                 IEnumerable<EndpointAddress> kept = name.Found.Select(entry => entry.Address).Where(known => known.HasHostName
                     && isConnected(known) && found.All(each => each.Address.AddressFamily != known.Address.AddressFamily));
                 name.Found = Merge(name.Found, [.. found, .. kept]);

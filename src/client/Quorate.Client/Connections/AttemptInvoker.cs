@@ -5,8 +5,8 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// Starts one attempt of a unary call. Unless a member can serve the request without a leader, it adds the header that
-/// asks for one.
+/// Starts one attempt of a unary call. It adds the header "hasleader", with which a member that has no leader refuses the call at
+/// once, unless the request is one that a member can serve without a leader.
 /// </summary>
 internal sealed class AttemptInvoker(CallInvoker calls) : CallInvoker
 {

@@ -19,7 +19,10 @@ internal static class CallFailure
     public static bool FoundNoConnection(RpcException error) =>
         FoundNoConnection(error.Status.DebugException) || HasHttp2Error(error, Http11Required) || IsRefusedStream(error);
 
-    /// <summary>The member is stopping, or the connection has too many streams.</summary>
+    /// <summary>
+    /// Whether the server refused the HTTP/2 stream without processing it, because the member is stopping or the connection has
+    /// too many streams.
+    /// </summary>
     public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
     /// <summary>The stream was reset, or its connection ended with an error code. .NET has one exception for both.</summary>
@@ -101,7 +104,10 @@ internal static class CallFailure
             : Causes(first).Select(ForeignProse.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
 
-    /// <summary>gRPC has the same texts for a request and a response that are too large. Only the size differs.</summary>
+    /// <summary>
+    /// Whether an error about a message that is too large refers to the request, which then had no effect. gRPC uses the same
+    /// text for a request and for a response, so the size in the text is compared with that of the request.
+    /// </summary>
     private static bool IsAboutSizeOf(IMessage? request, RpcException error) => request is not null
         && error.Is(ErrorTraits.TooLarge)
         && error.Status.Detail.Contains($"({request.CalculateSize()} vs. ", StringComparison.Ordinal);
@@ -111,7 +117,8 @@ internal static class CallFailure
 
     private static bool FoundNoConnection(Exception? cause) => cause switch
     {
-        // The new connection had ended before the request was put on it. Later failures have a cause or an error code.
+        // .NET throws this bare exception if a new connection ended before the request was written to it. A failure after that
+        // point has an inner exception or a specific error code.
         HttpRequestException { InnerException: null, HttpRequestError: HttpRequestError.Unknown } => true,
         HttpRequestException http => http.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,

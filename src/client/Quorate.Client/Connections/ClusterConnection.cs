@@ -12,13 +12,21 @@ namespace Quorate.Client.Connections;
 /// after a failure. A call is repeated if it found no connection, if a member refused it before doing anything, or if it changes
 /// nothing. Any other call may already have had an effect.
 /// </summary>
+/// <remarks>
+/// A write that a member may have received is never repeated, because a timeout or a lost connection says nothing about its fate:
+/// it may be in the Raft log and be applied later. A second copy could then be applied too, and overwrite what another client
+/// wrote in between. The caller gets <c>EtcdException.MayHaveHappened</c> instead, and decides.
+/// </remarks>
 internal class ClusterConnection : IAsyncDisposable
 {
     private const string DeadlineText = "context deadline exceeded";
     private const int MaxRefusals = 32;
     private const int MostTokens = 3;
 
-    /// <summary>While an administrator adds many users, each attempt may well meet another change.</summary>
+    /// <summary>
+    /// How often a call is repeated because users or roles changed while it was in flight. The limit is high, because while an
+    /// administrator adds many users, every attempt may coincide with another change.
+    /// </summary>
     private const int MostAuthChanges = 50;
 
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
@@ -26,7 +34,9 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>It is never disposed, because its waiters would then wait forever.</summary>
+    /// <summary>
+    /// Lets only one call at a time log in. It is never disposed, because calls that wait for it would then wait forever.
+    /// </summary>
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
     private string? _token;
@@ -65,7 +75,10 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>The highest revision that was passed to <see cref="Advance"/>.</summary>
     public long SeenRevision => Volatile.Read(ref _seenRevision);
 
-    /// <summary>Counts the calls of <see cref="Advance"/>, to tell whether the client has got a revision lately.</summary>
+    /// <summary>
+    /// The number of calls of <see cref="Advance"/>. By comparing two readings, a caller can tell whether the client has received
+    /// a revision from the cluster in between.
+    /// </summary>
     public long RevisionReports => Volatile.Read(ref _revisionReports);
 
     /// <summary>Makes a unary call. If it is safe, the call is repeated at another member when a member fails.</summary>
@@ -109,9 +122,9 @@ internal class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether a call that is safe to repeat may have another attempt: two at each endpoint. Refused streams get more, because
-    /// .NET opens many streams on each new connection before it knows the member's limit. A learner's refusals do not
-    /// count while another member may still become ready.
+    /// Whether a call that is safe to repeat may have another attempt. It normally gets two for each endpoint. It gets more if
+    /// its HTTP/2 stream was refused, because .NET opens many streams on a new connection before it knows the member's limit. A
+    /// call that a learner has refused may continue for as long as another member may still become ready.
     /// </summary>
     public bool HasAttemptsLeft(RpcException error, int attempt, Deadline deadline) =>
         attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
@@ -158,7 +171,8 @@ internal class ClusterConnection : IAsyncDisposable
     public bool TryReauthenticate(string error, string? stale = null) => IsStale(error)
         && (ForgetToken(stale)
 
-            // A certificate is checked anew for each request, which fails only if users or roles change meanwhile.
+            // A user who is identified by a client certificate has no token to replace. The member checks the certificate for
+            // each request, and reports this error only if users or roles changed during it, so a plain retry helps.
             || (Options is { Token: null, ForwardsTokens: false } && ErrorTable.KindOf(error) == EtcdErrorKind.AuthOldRevision));
 
     /// <summary>Discards the token, so that the next call gets a new one. Returns false if the client has no user.</summary>
@@ -181,7 +195,10 @@ internal class ClusterConnection : IAsyncDisposable
     /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>
     public static bool IsStale(string error) => ErrorTable.Is(error, ErrorTraits.StaleToken);
 
-    /// <summary>The exception names the client, because that is what the user has disposed.</summary>
+    /// <summary>
+    /// Throws if the argument is true. The exception names <c>EtcdClient</c> and not this class, because the client is what the
+    /// user has disposed.
+    /// </summary>
     public static void ThrowIfDisposed(bool isDisposed)
     {
         if (isDisposed)
@@ -248,7 +265,10 @@ internal class ClusterConnection : IAsyncDisposable
         return default;
     }
 
-    /// <summary>Returns a write that can be large, with the keys that the member has got; null for other requests.</summary>
+    /// <summary>
+    /// Returns a put or a transaction as the member received it, with the namespace's prefix on its keys, so that its size can be
+    /// compared with the size in an error. Returns null for other requests.
+    /// </summary>
     private static IMessage? AsSent(object? request, KeyNamespace? keys) => request switch
     {
         PutRequest put => keys?.Enter(put) ?? put,
@@ -330,7 +350,7 @@ internal class ClusterConnection : IAsyncDisposable
                 Log.CallRepeated(error.Status.Detail);
                 endpoint?.Degrade(CallFailure.Reason(error));
 
-                // If the pool has found no endpoint, it has made an attempt at each.
+                // Without an endpoint, the pool has already tried to connect to all of them, which counts as one attempt at each.
                 attempt += endpoint is null ? Endpoints.Count : 1;
                 await PauseAsync(attempt - 1, deadline, cancellation).ConfigureAwait(false);
             }
@@ -354,8 +374,10 @@ internal class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits for a late response, and has the endpoint checked. A read leaves a member that is silent or has lost its leader,
-    /// which the member needs some time to notice. A write stays, because it may still succeed there.
+    /// Waits for a response that is late, and meanwhile checks the health of the endpoint. A read is abandoned, so that it can be
+    /// retried elsewhere, if the member is silent or has lost its leader. The check is repeated for reads, because a member needs
+    /// some time to notice that loss. A write keeps waiting, because it may still succeed at this member and must not be
+    /// repeated.
     /// </summary>
     private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection, bool isRead,
         bool asksForLeader, Deadline deadline)
@@ -370,7 +392,7 @@ internal class ClusterConnection : IAsyncDisposable
 
             RpcException? departure = isRead switch
             {
-                // gRPC's own timer follows the wall clock.
+                // gRPC's own timer follows the wall clock, which can be set back, so the deadline is also enforced here.
                 _ when deadline.HasPassed => new(new Status(StatusCode.DeadlineExceeded, DeadlineText)),
                 true when connection.IsSilent => connection.Silence().ToCallError(),
                 true when asksForLeader && endpoint.LacksLeader =>
@@ -425,7 +447,7 @@ internal class ClusterConnection : IAsyncDisposable
             }
             catch (Exception error)
             {
-                // The known endpoints stay in use.
+                // The refresh has failed. The client keeps its current endpoints, and tries again after the next interval.
                 if (!_closing.IsCancellationRequested)
                 {
                     Log.NamesNotFound(error.Message);

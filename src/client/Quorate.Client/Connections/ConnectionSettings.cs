@@ -10,7 +10,10 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal sealed record ConnectionSettings
 {
-    /// <summary>etcd's client connects in the background, so that it also works with a very short dial timeout.</summary>
+    /// <summary>
+    /// The lower bound for the dial timeout. etcd's client connects in the background, and so works even with a very short dial
+    /// timeout. Such values must not make this client fail.
+    /// </summary>
     private static readonly TimeSpan s_minDialTimeout = TimeSpan.FromSeconds(2);
 
     // Members close a connection that is pinged too often. etcd's client has the same limits (spec 03 §9).
@@ -52,22 +55,22 @@ internal sealed record ConnectionSettings
 
     public TimeSpan DialTimeout { get; init; }
 
-    /// <summary>Null for no limit.</summary>
+    /// <summary>The time limit for a call; null for no limit.</summary>
     public TimeSpan? CallTimeout { get; init; }
 
-    /// <summary>Zero disables pings.</summary>
+    /// <summary>The interval between pings; zero disables them.</summary>
     public TimeSpan KeepAliveTime { get; init; }
 
-    /// <summary>Zero means 20 seconds.</summary>
+    /// <summary>The time limit for the answer to a ping; zero means 20 seconds.</summary>
     public TimeSpan KeepAliveTimeout { get; init; }
 
-    /// <summary>Zero for no limit.</summary>
+    /// <summary>The maximum size of a request; zero for no limit.</summary>
     public long MaxSendBytes { get; init; }
 
-    /// <summary>Zero for no limit.</summary>
+    /// <summary>The maximum size of a response; zero for no limit.</summary>
     public long MaxReceiveBytes { get; init; }
 
-    /// <summary>Null for direct connections.</summary>
+    /// <summary>The web proxies to connect through; null for direct connections.</summary>
     public WebProxies? Proxies { get; init; }
 
     /// <inheritdoc cref="ReadTls" path="/exception"/>
@@ -127,7 +130,10 @@ internal sealed record ConnectionSettings
         _ => (User, AskPassword()),
     };
 
-    /// <summary>A time of more than 24 days, which the timers of HTTP connections refuse, means no limit.</summary>
+    /// <summary>
+    /// Raises a time to a minimum. A time of more than 24 days becomes infinite, because the timers of HTTP connections refuse
+    /// it.
+    /// </summary>
     private static TimeSpan AtLeast(TimeSpan minimum, TimeSpan time) => time.TotalMilliseconds > int.MaxValue
         ? Timeout.InfiniteTimeSpan
         : TimeSpan.FromTicks(Math.Max(minimum.Ticks, time.Ticks));

@@ -30,7 +30,8 @@ internal static class DuplexCalls
         AsyncDuplexStreamingCall<TRequest, TResponse>? call = null;
         Task<TResponse> response = ExchangeAsync();
 
-        // Nobody awaits the response of a call that was given up.
+        // Observe the exception here, because nobody awaits the response of an abandoned call, and .NET would report it as
+        // unobserved.
         _ = response.ContinueWith(static ended => ended.Exception, CancellationToken.None,
             TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return new(response, Task.FromResult(Metadata.Empty), () => call!.GetStatus(), () => [], () => call?.Dispose());

@@ -10,7 +10,8 @@ internal static class EffectiveOptions
     private const string DefaultEndpoint = "http://127.0.0.1:2379";
 
     /// <summary>
-    /// Longer times count as unlimited. Some timers accept only 24 days, and a handshake gets twice the connect timeout.
+    /// Timeouts above this value are treated as unlimited. Some timers accept at most 24 days, and a handshake gets twice the
+    /// connect timeout, so the limit is half of that.
     /// </summary>
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(12);
 

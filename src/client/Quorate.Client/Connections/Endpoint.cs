@@ -1,8 +1,8 @@
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// One address of a member, and the state of the connection to it. One operation settles every doubt about that state:
-/// <see cref="CheckAsync"/>, which dials if there is no connection, and asks the member for its health.
+/// One address of a member, and the state of the connection to it. Whenever that state is in doubt, callers use
+/// <see cref="CheckAsync"/>, which connects if there is no connection, and asks the member for its health.
 /// </summary>
 /// <param name="names">Confirms the address before each dial.</param>
 /// <param name="changed">Called when a check has ended, or a call has changed the state.</param>
@@ -10,13 +10,16 @@ namespace Quorate.Client.Connections;
 internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, AddressBook names, Action<Endpoint> changed,
     CancellationToken disposed)
 {
-    /// <summary>The time for which a call waits before it has its connection checked.</summary>
+    /// <summary>How long a call waits for its response before the client checks the health of its connection.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_longestCheck = TimeSpan.FromHours(1);
 
-    /// <summary>Longer than an election. After it, a new connection may reach another member behind a load balancer.</summary>
+    /// <summary>
+    /// How long a member may stay unhealthy before its connection is replaced. This is longer than an election takes. Behind a
+    /// load balancer, the new connection may reach another member.
+    /// </summary>
     private static readonly TimeSpan s_longestDegraded = TimeSpan.FromSeconds(5);
 
     private static long s_checksEnded;
@@ -33,7 +36,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     private int _silentDials;
     private bool _isRemoved;
 
-    /// <summary>A logical clock, by which a call tells the checks that ended after its start from older ones.</summary>
+    /// <summary>
+    /// The number of health checks that have ended, over all endpoints. It serves as a logical clock: a call reads it when it
+    /// starts to wait, and can then tell whether an endpoint's last check ended before or after that moment.
+    /// </summary>
     public static long ChecksEnded => Volatile.Read(ref s_checksEnded);
 
     /// <summary>The value of <see cref="ChecksEnded"/> after the last check of this endpoint.</summary>
@@ -51,7 +57,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>Why the endpoint failed last; null if it never did.</summary>
     public NoConnectionException? Failure { get; private set; }
 
-    /// <summary>Why the endpoint is degraded or failed; null since it was ready.</summary>
+    /// <summary>Why the endpoint is degraded or failed; null if nothing has gone wrong since it was last ready.</summary>
     public string? Trouble { get; private set; }
 
     /// <summary>The timestamp of the last call that failed here.</summary>
@@ -59,7 +65,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
 
     public bool LacksLeader => Trouble is { } trouble && ErrorTable.KindOf(trouble) == EtcdErrorKind.NoLeader;
 
-    /// <summary>The cluster cannot be reached here. One failure may only mean that a connection has to be reopened.</summary>
+    /// <summary>
+    /// Whether the cluster cannot be reached through this endpoint. That takes two failures in a row, because a single one may
+    /// only mean that the connection has to be reopened.
+    /// </summary>
     public bool IsLost => _failures > 1 && (_state == EndpointState.Failed || LacksLeader);
 
     /// <summary>The time since the state was last set.</summary>
@@ -68,7 +77,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>The pause before a degraded or failed endpoint is checked again while others are ready: 0.5 to 4 s.</summary>
     public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, 3));
 
-    /// <summary>Finds out the state. Callers share the check that is in flight. It never throws.</summary>
+    /// <summary>
+    /// Checks the member's health and updates the state, connecting first if necessary. Concurrent callers share one check. The
+    /// task never fails.
+    /// </summary>
     public Task CheckAsync()
     {
         var check = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -87,13 +99,17 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
             _check = check.Task;
         }
 
-        // The check serves all calls, so it must not keep the context of this one, such as its memory account in the proxy.
+        // The check is shared by all calls, so it must not capture the execution context of the call that starts it. In the
+        // proxy, for example, that context contains the call's memory account.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
         _ = RunCheckAsync(check);
         return check.Task;
     }
 
-    /// <summary>Checks the connection if the member sends nothing soon. It is for messages on streams.</summary>
+    /// <summary>
+    /// Checks the connection unless the member sends something within <c>Patience</c>. Streams call this after they have sent a
+    /// message, because unlike unary calls they have no deadline that would reveal a hung member.
+    /// </summary>
     public async Task ExpectResponseAsync()
     {
         long sent = _time.GetTimestamp();
@@ -140,7 +156,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         }
     }
 
-    /// <summary>Returns how long the member may stay silent when it owes a response.</summary>
+    /// <summary>
+    /// Returns how long the member may stay silent when a response is due: the given multiple of the connect timeout, but at
+    /// least <c>Patience</c> and at most an hour.
+    /// </summary>
     public TimeSpan Limit(int connectTimeouts) =>
         new(Math.Clamp(connectTimeouts * options.ConnectTimeout.Ticks, Patience.Ticks, s_longestCheck.Ticks));
 
@@ -161,7 +180,8 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
                 await names.ConfirmAsync(address).ConfigureAwait(false);
                 connection = new MemberConnection(address, options, OnLost, disposed);
 
-                // The limit grows, so that an overloaded member is reached in the end.
+                // The limit doubles after each of the first two connection attempts that met silence, so that a member that is
+                // merely overloaded is reached in the end.
                 trouble = await connection.CheckHealthAsync(Limit(2 << Math.Min(_silentDials, 2))).ConfigureAwait(false);
             }
         }
@@ -175,7 +195,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         changed(this);
     }
 
-    /// <summary>Retires a connection whose member has been unhealthy for too long.</summary>
+    /// <summary>Retires the connection and returns true if its member has been unhealthy for too long.</summary>
     private bool GivesUp(MemberConnection connection)
     {
         lock (_lock)
@@ -200,7 +220,8 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
             _silentDials = failure is { IsSilence: true } && connection != _connection ? _silentDials + 1 : 0;
             if (failure is null && !_isRemoved && connection is { IsRetired: false })
             {
-                // A member can pass the check and still fail calls, so the retry of a failed call must not return at once.
+                // A member can pass the health check and still fail calls. So an endpoint at which a call has just failed stays
+                // degraded for a moment, or the retry of that call would come straight back to it.
                 if (connection == _connection && !LacksLeader && _time.GetElapsedTime(DegradedAt) < s_firstBackoff)
                 {
                     trouble ??= Trouble;

@@ -6,8 +6,9 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The endpoints of a cluster. The pool gives each call a ready one. It dials an endpoint when its turn comes, and races it with
-/// the next one if it is slow (RFC 8305), so a dead or hung member delays a call only by a moment.
+/// The endpoints of a cluster. The pool gives each call an endpoint that is ready. It connects to an endpoint only when a call
+/// would use it. If that is slow, it also tries the next endpoint and takes the first that responds (as in RFC 8305), so a dead
+/// or hung member delays a call only briefly.
 /// </summary>
 internal sealed class EndpointPool : IDisposable
 {
@@ -56,8 +57,8 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// Checks the other endpoints after one has lost its leader, because the cause may be that one of them hangs. It ends when
-    /// one has proved to be ready, or when none is.
+    /// Checks the other endpoints after one member has reported that it has no leader, because the cause may be that another
+    /// member hangs. The task ends as soon as one endpoint has proved to be ready, or when all checks have ended.
     /// </summary>
     public async Task CheckOthersAsync(Endpoint leaderless)
     {
@@ -114,7 +115,10 @@ internal sealed class EndpointPool : IDisposable
     private static bool MayResume(Endpoint endpoint, Deadline deadline) =>
         endpoint is { State: EndpointState.Failed, Failure.IsSilence: true } && deadline.Left is not null;
 
-    /// <summary>Prefers a failure with a cause such as a certificate to one of an address where nothing listens.</summary>
+    /// <summary>
+    /// Chooses the error to report when no endpoint can be used. It prefers an informative failure, such as a rejected
+    /// certificate, to a plain socket error from an address where nothing listens.
+    /// </summary>
     private static RpcException FailureOf(Endpoint[] endpoints) =>
         (endpoints.Where(each => each.State == EndpointState.Failed).Select(each => each.Failure!)
             .MinBy(failure => failure.Refusal is null && failure.GetBaseException() is SocketException)
@@ -162,11 +166,14 @@ internal sealed class EndpointPool : IDisposable
         }
     }
 
-    /// <summary>Dials the failed endpoints despite their backoff, and returns the degraded one to use.</summary>
+    /// <summary>
+    /// Used when no endpoint is ready. It reconnects to the failed endpoints without waiting for their backoff, and returns the
+    /// most promising degraded endpoint; null if there is none.
+    /// </summary>
     /// <param name="arrival">The value of <see cref="Endpoint.ChecksEnded"/> when the call began to wait.</param>
     private static Endpoint? FindLastResort(Endpoint[] endpoints, long arrival, TimeSpan pause)
     {
-        // A member without a leader can serve a call after the election, which a learner cannot.
+        // Prefer a member without a leader to a learner: the former can serve the call after the election, the latter never can.
         Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
             .MinBy(each => (ErrorTable.Is(each.Trouble ?? "", ErrorTraits.TurnedAway), each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
@@ -181,7 +188,8 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// Returns the first endpoint that is ready or still has its head start. On the way, it starts the checks that are due.
+    /// Returns the first endpoint that is ready, or that began to connect less than <paramref name="headStart"/> ago and is still
+    /// worth waiting for. It starts a health check for each endpoint that it passes if one is due.
     /// </summary>
     private static Endpoint? FindPreferred(Endpoint[] endpoints, TimeSpan headStart)
     {

@@ -9,7 +9,7 @@ namespace Quorate.Client.Connections;
 /// <param name="lookup">The client for SRV records; null for one that uses the system's name servers.</param>
 internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient? lookup = null)
 {
-    /// <summary>Stands for the members in the SRV records.</summary>
+    /// <summary>A placeholder that represents the discovery domain until its SRV records are resolved.</summary>
     private static readonly EndpointAddress s_domain = new(new Uri("dns://srv-records"), new DnsEndPoint("srv-records", 0), "");
 
     /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>

@@ -42,7 +42,8 @@ internal static class ErrorTable
         EtcdErrorKind.SessionExpired => ErrorTraits.None,
         EtcdErrorKind.MessageIsTooLarge => ErrorTraits.TooLarge,
 
-        // The write that exceeds the quota when it is applied is stored all the same (spec 03 §5.2).
+        // This error does not mean that nothing was written: a write that is found to exceed the quota only when it is applied is
+        // stored all the same (spec 03 §5.2).
         EtcdErrorKind.NoSpace => ErrorTraits.Settled,
 
         EtcdErrorKind.NoLeader or EtcdErrorKind.LeaderChanged or EtcdErrorKind.UnhealthyCluster or EtcdErrorKind.NotCapable =>
@@ -68,7 +69,8 @@ internal static class ErrorTable
         // etcd, and Quorate up to 0.5, may fail a renewal with this code when the leader steps down.
         StatusCode.Unknown when text == "not a primary lessor" => ErrorTraits.Outage,
 
-        // A member or proxy of Quorate names the response if that is what it has no memory for.
+        // When a member or proxy of Quorate lacks memory, its message contains the word "response" if the response was what did
+        // not fit. The request may have been applied then, so it must not count as refused.
         StatusCode.ResourceExhausted => text.StartsWith(EtcdPrefix, StringComparison.Ordinal)
             && !text.Contains(" response ", StringComparison.Ordinal) ? ErrorTraits.Shortage : ErrorTraits.TooLarge,
 

@@ -1,12 +1,15 @@
 namespace Quorate.Client.Connections;
 
-/// <summary>What the client knows about an error. Without any trait, the request may be applied at any time.</summary>
+/// <summary>
+/// What the client can conclude from an error. An error without any trait leaves the outcome open: the request may have been
+/// applied, or may still be applied later.
+/// </summary>
 [Flags]
 internal enum ErrorTraits
 {
     None = 0,
 
-    /// <summary>The request can have no effect after the error.</summary>
+    /// <summary>The request may have had an effect before the error, but it cannot have one later.</summary>
     Settled = 1 << 0,
 
     /// <summary>The request has changed nothing, and never will.</summary>
@@ -21,7 +24,7 @@ internal enum ErrorTraits
     /// <summary>A watch continues on a new stream.</summary>
     Resumable = 1 << 4,
 
-    /// <summary>The member, or the way to it, has failed.</summary>
+    /// <summary>The member, or the network path to it, has failed.</summary>
     Outage = Retryable | Resumable,
 
     /// <summary>This member serves no such call, but another one may.</summary>

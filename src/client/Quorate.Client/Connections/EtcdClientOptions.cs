@@ -138,7 +138,10 @@ public sealed record EtcdClientOptions
     /// </summary>
     public IReadOnlyList<Interceptor> Interceptors { get; init => field = value ?? []; } = [];
 
-    /// <summary>Whether calls carry the tokens of other clients, which only those can renew.</summary>
+    /// <summary>
+    /// Whether calls carry the tokens of other clients, as in a proxy. Only those clients can renew them, so this one does not
+    /// retry a call whose token was refused.
+    /// </summary>
     internal bool ForwardsTokens { get; init; }
 
     /// <summary>Replaces the network; null for gRPC over sockets.</summary>
@@ -153,7 +156,10 @@ public sealed record EtcdClientOptions
     /// <summary>The memory for the unread responses of all watches together, in bytes, including HTTP/2 windows.</summary>
     internal int WatchBufferBytes { get; init; } = 192 * 1024 * 1024;
 
-    /// <summary>The clock of connections. A real network does not follow the <see cref="TimeProvider"/> of a test.</summary>
+    /// <summary>
+    /// The clock for the timeouts of connections. With a real network it is the system's clock, because sockets do not speed up
+    /// when a test advances its <see cref="TimeProvider"/>.
+    /// </summary>
     internal TimeProvider NetworkTime => Transport is null ? TimeProvider.System : TimeProvider;
 
     /// <summary>The time for deadlines of calls. gRPC uses the clock of the system, not <see cref="TimeProvider"/>.</summary>

@@ -35,8 +35,9 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     public TlsClient Client { get; }
 
     /// <summary>
-    /// Parses an endpoint for a client with these options. With a profile or a secret, even an http URL gets TLS: members still
-    /// announce those while they move to a secret, and accept both there.
+    /// Parses an endpoint for a client with these options. If the client has a profile or the cluster secret, it uses TLS even
+    /// for an http URL. While a cluster is being converted to use a secret, its members still advertise http URLs, but accept
+    /// both TLS and plain text on those ports.
     /// </summary>
     public static ClientEndpoint ParseEndpoint(string endpoint, SslClientAuthenticationOptions? tls) => ClientEndpoint.Parse(
         tls is FileTlsOptions { Client.Own: Profile or RenewingCertificate }

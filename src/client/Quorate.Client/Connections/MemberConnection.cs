@@ -18,8 +18,8 @@ namespace Quorate.Client.Connections;
 internal sealed class MemberConnection
 {
     /// <summary>
-    /// In bytes; enough for the largest value that members accept by default. .NET would start each call at 64 KiB, and spend a
-    /// round trip on each doubling.
+    /// The initial HTTP/2 flow-control window of a call, in bytes. It is enough for the largest value that members accept by
+    /// default. .NET would start each call at 64 KiB, and spend a round trip on each doubling.
     /// </summary>
     public const int StreamWindow = 2 * 1024 * 1024;
 
@@ -69,13 +69,17 @@ internal sealed class MemberConnection
     /// <summary>The timestamp at which the member last sent something.</summary>
     public long HeardAt => Volatile.Read(ref _heardAt);
 
-    /// <summary>Nothing has arrived for a moment, so nothing shows that the member is still there.</summary>
+    /// <summary>
+    /// Whether nothing has arrived for half a second, so that there is no recent evidence that the member is alive.
+    /// </summary>
     public bool IsQuiet => _options.NetworkTime.GetElapsedTime(HeardAt) >= s_quiet;
 
-    /// <summary>A health check has got no response.</summary>
+    /// <summary>Whether the last health check that timed out received nothing at all from the member.</summary>
     public bool IsSilent => _isSilent;
 
-    /// <summary>Whether the other side has ignored the id of a watch, as etcd's proxy does.</summary>
+    /// <summary>
+    /// Whether the server has ignored the id that the client chose for a watch and assigned its own, as etcd's proxy does.
+    /// </summary>
     public bool ChoosesWatchIds { get; set; }
 
     public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
@@ -117,8 +121,9 @@ internal sealed class MemberConnection
     }
 
     /// <summary>
-    /// Calls gRPC's health service, which needs no token. An accepted connection proves nothing: the operating system accepts it
-    /// for a hung process, and a load balancer for a dead one. Any response does, also one that the service is unknown.
+    /// Calls gRPC's health service, which needs no token. An accepted TCP connection does not prove that the member is alive: the
+    /// operating system accepts connections for a hung process, and a load balancer for a dead one. Any gRPC response does prove
+    /// it, even the error that the health service is unknown.
     /// </summary>
     /// <param name="previous">The HTTP/2 error for which the check is repeated.</param>
     /// <returns>Why the member does not serve; null if it does.</returns>
@@ -137,13 +142,15 @@ internal sealed class MemberConnection
         }
         catch (RpcException error) when (error.StatusCode == StatusCode.Cancelled && timeout.IsCancellationRequested)
         {
-            // On a slow link, the response may wait behind others.
+            // The check has timed out. If other data has arrived meanwhile, the member is alive, and the response is only queued
+            // behind that data on a slow link.
             _isSilent = !_hasResponded || HeardAt == heardBefore;
             return _isSilent ? throw Silence() : null;
         }
         catch (RpcException error) when (previous is null && CallFailure.LostConnection(error) && CallFailure.IsHttp2Error(error))
         {
-            // A proxy may have reset only the stream, which is a response. If so, another call needs no new socket.
+            // A proxy may have reset only this stream and kept the connection, which would count as a response. .NET reports both
+            // cases alike, so check once more: if the connection is intact, the second call opens no new socket.
             return await CheckHealthAsync(limit, error).ConfigureAwait(false);
         }
         catch (RpcException error) when (CallFailure.FoundNoConnection(error) || (CallFailure.LostConnection(error)
@@ -217,7 +224,7 @@ internal sealed class MemberConnection
                 .OpenAsync(_address.Address, _options.Proxies, socket => new SocketStream(socket, this), timeout.Token)
                 .ConfigureAwait(false);
 
-            // The health check limits the first handshake.
+            // The first TLS handshake needs no timeout here, because it is part of a health check, which has its own.
             timeout.CancelAfter(_hasResponded ? 2 * _options.ConnectTimeout : Timeout.InfiniteTimeSpan);
             return _address.Uri.Scheme != Uri.UriSchemeHttps ? stream
                 : await _security.SecureAsync(stream, _address.ServerName, timeout.Token).ConfigureAwait(false);
@@ -242,7 +249,10 @@ internal sealed class MemberConnection
             _closing = connection._closed.Token.Register(Dispose);
         }
 
-        /// <summary>HTTP/2 always has a read pending, so a new one means that the last one has received something.</summary>
+        /// <summary>
+        /// Records that the member has sent something. The HTTP/2 client always has one read pending, so the start of a new read
+        /// means that the previous one has received data.
+        /// </summary>
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
         {
             _connection?.Heard();
@@ -261,7 +271,7 @@ internal sealed class MemberConnection
         }
     }
 
-    /// <summary>Lets one server stream hold the connection.</summary>
+    /// <summary>Keeps the connection open, even if it is retired, until one server-streaming call has been disposed.</summary>
     private sealed class HoldingInterceptor(MemberConnection connection) : Interceptor
     {
         private int _isReleased;

@@ -48,7 +48,10 @@ internal sealed class ResponseActivity(HttpMessageHandler inner) : DelegatingHan
 
         public override long Position { get => body.Position; set => body.Position = value; }
 
-        /// <summary>The caller always has a read pending, so a new one means that the last one has received something.</summary>
+        /// <summary>
+        /// Reports activity. gRPC always has one read pending, so the start of a new read means that the previous one has
+        /// received data.
+        /// </summary>
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
         {
             heard();

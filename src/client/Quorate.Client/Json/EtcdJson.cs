@@ -5,7 +5,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace Quorate.Client.Json;
 
-/// <summary>Reads and writes values as JSON. The methods call the client's own, so a mock sets up those.</summary>
+/// <summary>
+/// Reads and writes values as JSON. These extension methods call the client's virtual methods, so a test that mocks the client
+/// sets up those instead.
+/// </summary>
 public static class EtcdJson
 {
     /// <summary>Converts a value to JSON in UTF-8, for any method that takes a value.</summary>

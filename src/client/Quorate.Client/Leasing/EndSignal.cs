@@ -3,8 +3,8 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Leasing;
 
 /// <summary>
-/// Tells users that a session or a lock has ended. Their callbacks run on other threads, and nothing waits for them. So a
-/// callback that throws or blocks cannot delay another signal or keep a lock from being released.
+/// Tells users, through a cancellation token, that a session or a lock has ended. Their callbacks run on other threads, and
+/// nothing waits for them. So a callback that throws or blocks cannot delay another signal or keep a lock from being released.
 /// </summary>
 /// <param name="urgent">Runs the callbacks after a loss; null to use the thread pool, as after a normal end.</param>
 /// <param name="checkExpiry">Raises the signal if its time has come, so that no reader depends on a timer.</param>
@@ -90,7 +90,10 @@ internal sealed class EndSignal(ClientLog log, UrgentTime? urgent, Action checkE
         }
     }
 
-    /// <summary>Returns whether there was a loss. If so, it waits the moment until the token is cancelled.</summary>
+    /// <summary>
+    /// Checks whether the lease has expired, and returns whether there was a loss. After a loss, another thread cancels the
+    /// token. This method waits briefly for that, so that a caller who sees the loss also sees a cancelled token.
+    /// </summary>
     private bool CatchUp()
     {
         checkExpiry();

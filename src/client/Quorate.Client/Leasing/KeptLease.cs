@@ -4,6 +4,20 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Leasing;
 
 /// <summary>A lease that a <see cref="LeaseKeeper"/> renews. The lock of the keeper guards its times.</summary>
+/// <remarks>
+/// <para>
+/// The holder of a lock must learn of the loss of its lease before the cluster can give the lock to another process. The leader
+/// counts the time to live from the moment at which it handles a renewal, which is never before the client sent it. This class
+/// counts from the sending, and declares the lease lost after only a part of that time (<c>RenewalOptions.TrustedPart</c>). So it
+/// gives up first, however long the response took. Counting from the response would add the network's delay, and two holders
+/// could overlap.
+/// </para>
+/// <para>
+/// The argument compares only durations, so it needs clocks that run at about the same rate, but not synchronised ones. A process
+/// that is paused between a check and a write can still be too late, which is why writes should carry the lock's condition or
+/// fencing token.
+/// </para>
+/// </remarks>
 internal sealed class KeptLease : IDisposable
 {
     /// <summary>Timers accept 49 days at most. Longer leases are renewed as if they had this time to live.</summary>
@@ -21,7 +35,7 @@ internal sealed class KeptLease : IDisposable
     /// <param name="expired">Called when the lease was not renewed in time.</param>
     public KeptLease(long id, ClientLog log, TimeProvider time, Action<KeptLease> expired)
     {
-        // Only its own timers can follow the clock of a test.
+        // The timers of UrgentTime follow the system's clock. If a test supplies its own clock, that clock's timers must be used.
         UrgentTime? urgent = time == TimeProvider.System ? UrgentTime.Shared : null;
         (Id, _time) = (id, time);
         _expiry = (urgent ?? time).CreateTimer(_ => expired(this), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -34,14 +48,20 @@ internal sealed class KeptLease : IDisposable
         });
     }
 
-    /// <summary>Raised when the stream of renewals has failed. The cluster may be another one afterwards.</summary>
+    /// <summary>
+    /// Raised when the stream of renewals has failed. The cluster may have been restored from a snapshot before the next stream
+    /// opens.
+    /// </summary>
     public event Action? Interrupted;
 
     public long Id { get; }
 
     public required RenewalOptions Options { get; init; }
 
-    /// <summary>The time until the next renewal. The rest of the trusted part is the outage that the lease outlasts.</summary>
+    /// <summary>
+    /// The time until the next renewal is due; negative if it is overdue. Renewals are frequent, so that most of the time until
+    /// the lease counts as lost remains for riding out an outage.
+    /// </summary>
     public TimeSpan UntilDue => Interval - _time.GetElapsedTime(RenewedAt);
 
     /// <summary>The time between two renewals.</summary>
@@ -59,10 +79,13 @@ internal sealed class KeptLease : IDisposable
     /// <summary>A member has reported that the lease no longer exists.</summary>
     public bool IsGone { get; set; }
 
-    /// <summary>The turns of the tasks that use locks with this lease.</summary>
+    /// <summary>Makes the tasks that share this lease wait for each other when they want the same lock.</summary>
     public LocalTurns Turns { get; } = new();
 
-    /// <summary>The set of keys that must not be used again, each with the prefix of its namespace. It only grows.</summary>
+    /// <summary>
+    /// The lock keys that this lease must not use again (see <c>UnusedKeys</c>), each with the prefix of its namespace. The set
+    /// only grows.
+    /// </summary>
     public ConcurrentDictionary<EtcdBytes, bool> RetiredKeys { get; } = new(concurrencyLevel: 1, capacity: 1);
 
     /// <summary>The lock keys that were deleted, each with the prefix of its namespace, and their creation revisions.</summary>

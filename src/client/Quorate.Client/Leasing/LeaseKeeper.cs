@@ -75,7 +75,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
     /// <summary>
     /// Revokes a lease, which releases its locks. Transient errors are retried, because otherwise the locks would stay held until
-    /// the lease expires. If that takes longer than a call may, it continues in the background.
+    /// the lease expires. The method waits for at most the call timeout; after that, the attempts continue in the background.
     /// </summary>
     public async Task EndAsync(KeptLease lease)
     {
@@ -277,13 +277,15 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         lock (_lock)
         {
-            // A resumed session may be renewing the same id by now.
+            // Compare the objects and not just the ids, because a resumed session may have registered a new object for the same
+            // lease.
             if (_leases.GetValueOrDefault(lease.Id) != lease || !_leases.Remove(lease.Id))
             {
                 return false;
             }
 
-            // Under the lock, so that each of several threads that notice the expiry sees the signal raised.
+            // Raise the signal under the lock. Several threads may notice the expiry at once, and those that find the lease
+            // already removed must also find the signal raised.
             if (isLoss)
             {
                 lease.End.Raise(isLoss: true);
@@ -326,7 +328,10 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         return next > s_pause ? next : s_pause;
     }
 
-    /// <summary>A response does not wake the keeper, and can make the next renewal due before the patience ends.</summary>
+    /// <summary>
+    /// Returns when to look again at a lease whose renewal is in flight. Normally that is when the response becomes late. But a
+    /// response does not wake the loop, so if the next renewal could be due before then, the loop wakes for that.
+    /// </summary>
     private static TimeSpan UntilCheck(KeptLease lease, TimeSpan waited) =>
         (waited < lease.Interval && lease.Interval < Patience(lease) ? lease.Interval : Patience(lease)) - waited;
 

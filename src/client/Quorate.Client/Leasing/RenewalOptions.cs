@@ -9,17 +9,17 @@ internal sealed record RenewalOptions
     public static RenewalOptions Default { get; } = new();
 
     /// <summary>
-    /// The part of its time to live after which a lease counts as lost if it was not renewed. In the rest of the time the cluster
-    /// still keeps its keys, so holders can stop their work before their successors start. With null, the keeper tries until a
-    /// member reports that the lease is gone.
+    /// The fraction of its time to live after which a lease counts as lost if it was not renewed. During the remaining time the
+    /// cluster still keeps its keys, so holders can stop their work before their successors start. With null, the keeper tries
+    /// until a member reports that the lease is gone.
     /// </summary>
     public double? TrustedPart { get; init; } = 0.8;
 
     public int RenewalsPerTtl { get; init; } = 6;
 
     /// <summary>
-    /// Receives the responses for which it has room. It is completed with an <see cref="EtcdException"/> if the cluster refuses
-    /// the renewals for good, as it does without a permission.
+    /// Receives the responses to renewals; those that do not fit into the channel are dropped. The channel is completed with an
+    /// <see cref="EtcdException"/> if the cluster refuses the renewals for good, for example for lack of a permission.
     /// </summary>
     public ChannelWriter<LeaseKeepAliveResponse>? Responses { get; init; }
 }

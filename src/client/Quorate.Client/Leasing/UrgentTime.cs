@@ -1,8 +1,9 @@
 namespace Quorate.Client.Leasing;
 
 /// <summary>
-/// The system's clock with timers that fire once and need no thread pool, which an overloaded application can block for minutes.
-/// One thread waits for all timers. It calls a replacement before it runs a callback, so a slow callback delays no other.
+/// The system's clock, with one-shot timers that do not use the thread pool. An overloaded application can block the pool for
+/// minutes, and the loss of a lease must be signalled on time even then. One dedicated thread waits for all timers. Before it
+/// runs a callback, it wakes or starts another thread to do the waiting, so a slow callback delays no other timer.
 /// </summary>
 internal sealed class UrgentTime : TimeProvider
 {
@@ -15,7 +16,9 @@ internal sealed class UrgentTime : TimeProvider
     private long _lastNumber;
     private int _freeThreads;
 
-    /// <summary>A free thread looks at the timers by this time, so later ones need not wake it.</summary>
+    /// <summary>
+    /// The time by which an idle thread will check the timers again. A timer that is due later need not wake a thread.
+    /// </summary>
     private TimeSpan _nextLook = TimeSpan.MaxValue;
 
     public static UrgentTime Shared { get; } = new();
@@ -44,7 +47,9 @@ internal sealed class UrgentTime : TimeProvider
         }
     }
 
-    /// <summary>Makes sure that a free thread looks at the first timer in time.</summary>
+    /// <summary>
+    /// Makes sure that an idle thread checks the earliest timer when it is due, by waking or starting one if necessary.
+    /// </summary>
     private void CallThread()
     {
         if (_timers.Min is not { } first || first.Due >= _nextLook)
@@ -66,7 +71,7 @@ internal sealed class UrgentTime : TimeProvider
         }
         catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
         {
-            // The process may have no more threads. A late signal is better than none.
+            // The process cannot start another thread. Fall back to the thread pool, because a late signal is better than none.
             _ = Task.Run(Run);
         }
     }

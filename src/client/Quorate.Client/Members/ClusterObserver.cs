@@ -6,12 +6,16 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Finds out the state of all members of a client's cluster. It asks at their client URLs and at the client's endpoints, because
-/// either may be out of reach. It remembers the members, so it still finds the cluster after those endpoints were removed.
+/// Finds out the state of all members of a client's cluster. It asks both at the members' advertised client URLs and at the
+/// client's endpoints, because either may be unreachable from here. It remembers the list of members, so it still finds the
+/// cluster after the members at those endpoints were removed.
 /// </summary>
 internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposable
 {
-    /// <summary>A login costs a password hash, so a member that keeps refusing the token must not cause many.</summary>
+    /// <summary>
+    /// The minimum time between logins. Each login makes a member compute a password hash, so a member that keeps refusing the
+    /// token must not cause many.
+    /// </summary>
     private static readonly TimeSpan s_loginInterval = TimeSpan.FromSeconds(5);
 
     private MemberListResponse? _list;
@@ -19,7 +23,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
     public DirectCalls Calls { get; } = new(client);
 
-    /// <summary>Whether the next look replaces a token that members refuse.</summary>
+    /// <summary>Whether the client has a user, so that <c>LookAsync</c> can log in again when members refuse the token.</summary>
     public bool CanLogIn => client.Options.User is not null;
 
     /// <exception cref="EtcdException">No voter answers, or the user may not ask.</exception>
@@ -29,7 +33,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         string?[] urls = UrlsToAsk();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
 
-        // A leader that was replaced may not know it yet, but its term is older.
+        // Choose the voter whose view is the most recent. A deposed leader may still claim to lead, so the highest term decides.
         Answer source = answers.Where(each => !each.Status.IsLearner).OrderByDescending(each => each.Status.Leader != 0)
             .ThenByDescending(each => each.Status.Header.RaftTerm).ThenByDescending(each => each.Status.Leader == each.Id)
             .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
@@ -38,7 +42,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             .Select(each => each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
         bool isConfirmed = await ListAsync(source, cancellation).ConfigureAwait(false);
 
-        // If the leader cannot read either, a failed read says nothing about a member.
+        // A member whose linearizable read failed counts as behind only if the same read succeeded at the chosen voter. Otherwise
+        // the whole cluster may be at fault.
         answers = [.. (await reads.ConfigureAwait(false)).Select(each => isConfirmed ? each : each with { IsBehind = false })];
         if (UrlsToAsk().Except(urls).ToArray() is { Length: > 0 } added)
         {
@@ -49,7 +54,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         IEnumerable<string> alarms = ((string[])["NOSPACE", "CORRUPT"])
             .Where(alarm => source.Status.Errors.Any(text => text.Contains($"alarm:{alarm}", StringComparison.Ordinal)));
 
-        // The read can also fail because the cluster is slow. Then it is enough that a majority names the same leader.
+        // The linearizable read can also fail just because the cluster is slow. The leader then still counts as confirmed if a
+        // majority of the voters names it.
         ulong named = source.Status.Leader;
         isConfirmed |= answers.Count(each => !each.Status.IsLearner && each.Status.Leader == named)
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
@@ -76,7 +82,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
     public ValueTask DisposeAsync() => Calls.DisposeAsync();
 
-    /// <summary>A report also shows that its sender runs. One that is cut off from the leader says nothing.</summary>
+    /// <summary>
+    /// Returns what a member's report says about its connections, and an entry for the sender itself, which is evidently running.
+    /// The report of a member that is cut off from the leader is ignored.
+    /// </summary>
     private static Contact[] ContactsOf(ContactListResponse report, ulong leader)
     {
         ulong sender = report.Header.MemberId;
@@ -91,7 +100,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
 
-        // A member that is cut off from the leader says nothing about the others.
+        // Only members that follow the current leader count as witnesses. One that is cut off would report healthy members as
+        // unreachable.
         Answer[] witnesses = [.. answers.Where(each => each.Status.Leader == leader || leader == 0)];
         Contact[] contacts =
             [.. witnesses.SelectMany(each => each.Contacts).Concat(heard).Where(contact => contact.MemberId == member.ID)];
@@ -125,13 +135,16 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             Version = status?.Version,
             Zone = Array.Find(contacts, each => each.Zone.Length > 0)?.Zone ?? "",
 
-            // Only one release sends a report without its version.
+            // Release 0.3.0 is the only one that sends a report without its version in it.
             QuorateVersion = own?.Report?.QuorateVersion is "" ? "0.3.0" : own?.Report?.QuorateVersion,
             QuorateCommit = own?.Report?.QuorateCommit is { Length: > 0 } commit ? commit : null,
         }.With(own is null ? Array.Find(contacts, each => each is { IsConnected: true, Report: not null })?.Report : own.Report);
     }
 
-    /// <summary>The members' own URLs come first: an endpoint can be a proxy that leads to another member each time.</summary>
+    /// <summary>
+    /// Returns the URLs at which to ask for a status; null stands for the client's own connection. The members' advertised URLs
+    /// come first and so take precedence, because an endpoint can be a proxy that leads to a different member each time.
+    /// </summary>
     private string?[] UrlsToAsk()
     {
         IEnumerable<string?> own = client.Options.Endpoints;
@@ -139,7 +152,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         return [.. _list!.Members.SelectMany(member => member.ClientURLs).Concat(own).Distinct()];
     }
 
-    /// <summary>Reads the members anew. Returns whether a majority has confirmed the leader meanwhile.</summary>
+    /// <summary>
+    /// Reads the list of members again. Returns true if the read was linearizable, which proves that a majority still follows the
+    /// leader.
+    /// </summary>
     private async Task<bool> ListAsync(Answer source, CancellationToken cancellation)
     {
         var request = new MemberListRequest { Linearizable = source.Status.Leader != 0 };
@@ -153,12 +169,16 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         }
         catch (EtcdException error) when (error.IsTransient)
         {
-            // A leader keeps its role for a moment after it has lost its majority.
+            // The member named a leader, but the read failed. A leader keeps its role for a moment after it has lost its
+            // majority, so this one is not confirmed.
             return false;
         }
     }
 
-    /// <summary>A voter whose disk hangs still tells its status, but it cannot finish a linearizable read.</summary>
+    /// <summary>
+    /// Tests with a linearizable read whether a voter keeps up, and marks it as behind if not. The status alone does not show
+    /// that: a voter whose disk hangs still reports its status, but cannot finish such a read.
+    /// </summary>
     private async Task<Answer> ReadAsync(Answer answer, CancellationToken cancellation)
     {
         if (answer.Status is { IsLearner: true } or { Leader: 0 })
@@ -185,7 +205,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         string? token = client.Token;
         (List<Answer> answers, List<EtcdException> errors) = await AskAsync(urls, cancellation).ConfigureAwait(false);
 
-        // A token expires, and a member that has started from a snapshot does not know the earlier ones. A login needs a leader.
+        // Log in again if a member has refused the token: it may have expired, or the member has started from a snapshot and does
+        // not know earlier tokens. A login needs a leader, so it is not tried if all members that answer have none.
         TimeProvider time = client.Options.TimeProvider;
         if (errors.Any(error => ClusterConnection.IsStale(error.Message))
             && (answers.Count == 0 || answers.Any(each => each.Status.Leader != 0))
@@ -196,7 +217,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             (answers, errors) = await AskAsync(urls, cancellation).ConfigureAwait(false);
         }
 
-        // Older members tell their status without a login. The others must not look dead beside them.
+        // Older members report their status without a login, and newer ones require one. Fail if the login is missing, because
+        // otherwise the newer members would be reported as dead.
         EtcdException? refusal =
             errors.Find(error => error.Kind == EtcdErrorKind.UserNameEmpty || (answers.Count == 0 && !error.IsTransient));
         return refusal is null ? answers : throw refusal;
@@ -225,7 +247,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         return ([.. answers.OfType<Answer>()], errors);
     }
 
-    /// <summary>A URL such as localhost:2379 can lead to another member or cluster, so the ids in the answer count.</summary>
+    /// <summary>
+    /// Asks one URL for the member's status and its report on its peers. A URL such as localhost:2379 can lead to another member
+    /// or cluster than expected, so the ids in the answer decide whose it is. Returns null for another cluster.
+    /// </summary>
     private async Task<Answer?> AskAsync(string? url, CancellationToken cancellation)
     {
         StatusResponse status = await Calls.CallAsync(url, (calls, options) =>
@@ -261,7 +286,10 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
         public ContactListResponse? Report { get; init; }
 
-        /// <summary>The report of another member, to which a load balancer has passed the second call.</summary>
+        /// <summary>
+        /// A report that came from a different member than the status, because a load balancer sent the two calls to different
+        /// members.
+        /// </summary>
         public ContactListResponse? Stray { get; init; }
 
         public IEnumerable<Contact> Contacts => Report?.Contacts ?? [];

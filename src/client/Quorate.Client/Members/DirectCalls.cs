@@ -35,7 +35,7 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
         }
         catch (Exception error) when (error is ArgumentException or FormatException)
         {
-            // A member can advertise anything.
+            // The URL is malformed. Members can advertise any text as their URL, so treat this like an unreachable member.
             throw new EtcdException(StatusCode.Unavailable, $"{url} cannot be called: {error.Message}", error);
         }
     }

@@ -7,8 +7,8 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Accounts for every endpoint of a client, at each of its addresses. A look at the members judges only the cluster that has
-/// responded first, while the client's calls go to all endpoints.
+/// Checks that every endpoint of a client, at each of its IP addresses, leads to the same cluster. <c>ClusterObserver</c> alone
+/// examines only the cluster that responded first, although the client's calls go to all endpoints.
 /// </summary>
 internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct, CancellationToken cancellation)
 {
@@ -22,7 +22,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         await client.AuthenticateAsync(observer.Calls.Timeout, cancellation).ConfigureAwait(false);
         string? token = client.Token;
 
-        // Both run at once, so that a dead host costs only one timeout.
+        // Ask the members and the endpoints concurrently, so that a dead host costs only one timeout.
         Task<ClusterLook> looking = observer.LookAsync(cancellation);
         Task<Response[][]> asking = audit.AskAllAsync();
         await Task.WhenAll(looking, asking).ConfigureAwait(false);
@@ -43,7 +43,8 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
             }
         }
 
-        // A member may listen on only one address of its name. One that is not up has its own concern.
+        // Report an endpoint as silent only if none of its addresses responds, because a member may listen on just one of them.
+        // Skip the endpoints of spares, and of members that are down, which the verdict reports already.
         if (addresses is [var first, ..] && addresses.All(each => each.Header is null) && !look.Verdict.Members.Any(member =>
             !member.IsUp && member.ClientUrls.Any(url => HostAndPort(url) == HostAndPort(first.Endpoint)))
             && !look.Verdict.Placement.Spares.SelectMany(spare => spare.ClientUrls).Select(HostAndPort)
@@ -56,13 +57,17 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
     private static string HostAndPort(string url) => url.Split("://")[^1].TrimEnd('/');
 
-    /// <summary>Ids alone prove nothing: a recovery keeps them, and the same flags produce the same ones.</summary>
+    /// <summary>
+    /// Describes what an endpoint leads to if that is not this cluster; otherwise returns null. Equal ids do not prove that it is
+    /// the same cluster: a recovery keeps the ids, and two clusters that were started with the same flags get the same ones.
+    /// </summary>
     private static string? DescribeStranger(ClusterLook look, Response response) => response.Header switch
     {
         null => null,
         { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
 
-        // A member of this cluster that was just removed or added is not listed either. It has the same lineage, or has exited.
+        // An unlisted member is not necessarily foreign: it may just have been added to this cluster or removed from it. In that
+        // case it reports the same lineage, or it has exited and so failed the later calls.
         { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id)
             && (response.History != 0 ? response.History != look.History : response.Failure is null) =>
             $"member {id:x}, which this cluster does not list",
@@ -71,7 +76,10 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         _ => null,
     };
 
-    /// <summary>A gRPC proxy lists proxies instead of members, so a list counts only if it has its sender.</summary>
+    /// <summary>
+    /// Whether the endpoint's list of members lacks this cluster's leader, which shows that it belongs to another cluster. A gRPC
+    /// proxy lists proxies instead of members, so a list counts only if it contains the member that sent it.
+    /// </summary>
     private static bool LacksLeader(ClusterLook look, Response response) =>
         look.Verdict.Members.FirstOrDefault(member => member is { IsLeader: true, ClientUrls.Count: > 0 }) is { } leader
         && response.Members.Any(member => member.ID == response.Header!.MemberId)
@@ -156,7 +164,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
         public IReadOnlyList<Member> Members { get; init; } = [];
 
-        /// <summary>0 if the member does not tell it.</summary>
+        /// <summary>The id of the cluster's lineage; 0 if the member does not report it.</summary>
         public ulong History { get; init; }
 
         public string? Failure { get; init; }

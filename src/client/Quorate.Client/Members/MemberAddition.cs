@@ -15,7 +15,8 @@ public sealed record MemberAddition(MemberInfo Member, IReadOnlyList<MemberInfo>
         return string.Join(',', Members.SelectMany(member =>
             member.PeerUrls.Select(url => $"{(member.Id == Member.Id ? name : NameOf(member))}={url}")));
 
-        // Members with one name would count as one. A joining member finds the others by their URLs.
+        // In --initial-cluster, entries with the same name count as one member, so a duplicate name is replaced by the id. That
+        // does no harm, because a joining member identifies the others by their URLs.
         string NameOf(MemberInfo member) =>
             member.Name == name || others.Count(other => other.Name == member.Name) > 1 ? member.IdText : member.Name;
     }

@@ -6,17 +6,29 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Brings a cluster to a <see cref="MemberGoal"/>: it looks at the cluster, does the one next step, and looks again. So it does
-/// not matter whether an answer was lost, or whether a joining member has done a step itself. It remembers only how long it has
-/// seen something, which a new run finds out again.
+/// Adds or replaces a member, as a <see cref="MemberGoal"/> describes. It reads the state of the cluster, performs the single
+/// next step, and reads the state again.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Each step is derived from the cluster's current state, and not from a record of earlier steps. So it does not matter whether a
+/// response was lost, a joining member has done a step itself, or the operation was cancelled and started again. The little that
+/// is remembered, such as how long a member has been silent, a new run can observe again.
+/// </para>
+/// <para>
+/// The order of the steps protects the quorum. The new member joins as a learner, which does not count towards it, and is
+/// promoted only when it has caught up. An old member that is up is removed only after that. One that is down can be removed
+/// first, but only if the failure has lasted and the remaining voters that are up still form a quorum.
+/// </para>
+/// </remarks>
 internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time, MemberGoal goal,
     IProgress<MemberChangeProgress>? progress, CancellationToken cancellation)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How long a failure must last to be believed. Members notice a silent peer after 5 s, and count a new connection after 5 s.
+    /// How long a failure must last before it is acted on. Members need 5 s to notice a silent peer, and count a peer as
+    /// connected only 5 s after it has connected, so a shorter observation could be out of date.
     /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(6);
 
@@ -31,7 +43,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private ClusterVerdict Verdict => _look.Verdict;
 
-    /// <summary>Whether all members have been in their present conditions for long enough.</summary>
+    /// <summary>
+    /// Whether the existence of a leader, and the set of members that are up, have not changed for <c>s_patience</c>.
+    /// </summary>
     private bool IsLasting => time.GetElapsedTime(_unchangedSince) >= s_patience;
 
     /// <summary>Whether a refusal has changed nothing, and ends when members have started, connected or caught up.</summary>
@@ -79,7 +93,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         }
     }
 
-    /// <summary>Returns false after an error that can pass.</summary>
+    /// <summary>Runs a step. Returns false if it failed with an error that may go away, so that the caller tries again.</summary>
     private async Task<bool> TryAsync(Func<Task> action)
     {
         try
@@ -106,7 +120,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     {
         _earlierCommit = _look?.Verdict.Members.Max(member => member.AppliedIndex + member.Lag);
 
-        // After a look that fails, nothing has been seen without interruption.
+        // Clear the conditions first. If this attempt fails, the observation has a gap, and the time for which the conditions
+        // have lasted must start again.
         (string before, _conditions) = (_conditions, "");
         _look = await observer.LookAsync(cancellation).ConfigureAwait(false);
         _conditions = $"{Verdict.HasLeader} {string.Join(' ', Verdict.Members.Select(member => $"{member.Id}:{member.IsUp}"))}";
@@ -150,7 +165,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         return Task.CompletedTask;
     }
 
-    /// <summary>Removes a member before its successor exists, unless it is only this client that cannot reach it.</summary>
+    /// <summary>
+    /// Removes the old member, which does not respond, before its successor exists. It first makes sure that the member is really
+    /// down, and not just unreachable from this client.
+    /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
         int spare = Verdict.SpareWithout(old);
@@ -171,9 +189,11 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Go etcd tells of its connections in one way only: it refuses to add a member while too few voters are connected. If it
-    /// adds the learner, the old member can stay until the end. If there is no learner to add yet, the request has the leader's
-    /// peer URLs. These are refused after the check of the connections, so nothing changes (spec 03 §3.2).
+    /// Finds out whether the other members also miss the old one, and returns true once they have done so for long enough. Go
+    /// etcd reveals the state of its connections in only one way: it refuses to add a member while too few voters are connected.
+    /// So this method tries to add the learner. If that succeeds, the old member can stay until the end. If the learner cannot be
+    /// added yet, the request names the leader's own peer URLs. etcd refuses such duplicates, but only after it has checked the
+    /// connections, so this probe changes nothing (spec 03 §3.2).
     /// </summary>
     private async Task<bool> KeepsRefusingToAddAsync(MemberObservation old, bool canAdd)
     {
@@ -220,7 +240,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         }
         else
         {
-            // The new member keeps its command line, so it gets the members that stay, if there are any.
+            // The new member will be restarted with the same command line later. So its --join URLs omit the old member, which is
+            // about to be removed, unless that is the only voter.
             MemberObservation[] voters = [.. Verdict.Members.Where(member => !member.IsLearner && member.ClientUrls.Count > 0)];
             Report(new(MemberChangeStep.WaitingForStart, $"Waiting for {goal.Name ?? "the new member"} to start")
             {
@@ -234,7 +255,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         return Task.CompletedTask;
     }
 
-    /// <summary>A learner that is up adds one vote, and at most one to the quorum. So others may be down.</summary>
+    /// <summary>
+    /// Promotes the learner once it has caught up. This is safe even while other voters are down: the promotion adds one voter
+    /// that is up, and raises the quorum by at most one.
+    /// </summary>
     private async Task PromoteAsync(MemberObservation learner)
     {
         if (HasCaughtUp(learner))
@@ -246,8 +270,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Whether a member has applied what was committed at the look before. Go etcd itself promotes a learner that lacks a tenth
-    /// of the log. If only its peers reach the member, the leader decides alone.
+    /// Whether a member has applied everything that was committed at the previous observation. This is stricter than Go etcd,
+    /// which promotes a learner that still lacks a tenth of the log. If this client cannot reach the member, its lag is unknown,
+    /// and the leader's own check has to suffice.
     /// </summary>
     private bool HasCaughtUp(MemberObservation member)
     {
@@ -263,7 +288,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// <summary>Takes the old member out after its successor has become a voter.</summary>
     private async Task RetireAsync(MemberObservation old, MemberObservation successor)
     {
-        // While another voter is down, a member that works is worth more than the end of this change.
+        // While another voter is down, keep the old member if it is up or if the quorum would be lost without it. Tolerating a
+        // further failure matters more than finishing the replacement.
         MemberObservation? down = Verdict.Members
             .FirstOrDefault(each => each is { IsLearner: false, IsUp: false } && each != old);
         if (down is not null && (old.IsUp || Verdict.SpareWithout(old) < 0))
@@ -285,7 +311,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             return;
         }
 
-        // The old member may have been the only one that this client reaches, so there is no further look.
+        // Finish without reading the state again, because the removed member may have been the only one that this client can
+        // reach.
         await RemoveAsync(old).ConfigureAwait(false);
         _result = MemberGoal.InfoOf(successor);
     }

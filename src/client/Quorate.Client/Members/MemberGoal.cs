@@ -1,8 +1,9 @@
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// The state to reach: a new member is a voter, and an old one is gone. The goal tells the two apart at whatever step an earlier
-/// run has ended. The new member is the one at the peer URLs, or without them the one with the name.
+/// The state that a change of membership should reach: a new member is a voter, and an old one is gone. This class identifies the
+/// two in the list of members, at whatever step an earlier run was interrupted. The new member is the one with the given peer
+/// URLs or, if none were given, the one with the given name.
 /// </summary>
 /// <param name="oldMember">The name or id of the old member; null if a member is only added.</param>
 internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable<string> newPeerUrls)
@@ -63,7 +64,10 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
         IsResolved = true;
     }
 
-    /// <summary>A new member that votes already may be the result of an earlier run, or a mistake in the arguments.</summary>
+    /// <summary>
+    /// Validates the arguments if the new member is already a voter. That can be the result of an interrupted earlier run, but
+    /// also of a mistake in the arguments.
+    /// </summary>
     private void CheckEarlierVoter(ClusterVerdict cluster, MemberObservation voter)
     {
         string urls = string.Join(',', voter.PeerUrls);
@@ -73,7 +77,8 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
                 + $"To replace it at the same URL, give its ID: etcdctl member replace {voter.Id:x} --peer-urls={urls}");
         }
 
-        // Nothing tells a promoted successor from any other voter, so one mistyped argument must not select it.
+        // A successor that an earlier run has promoted looks like any other voter. Require both its name and its peer URLs, or
+        // one mistyped argument could select an unrelated voter, and the old member would be removed without a replacement.
         if (_oldId is not null && (PeerUrls.Count == 0 || Name is null))
         {
             throw new ArgumentException($"{voter.Name} at {urls} is a voter already, so {oldMember} would get no successor. "
@@ -88,7 +93,8 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
         bool isById = MemberNames.IsId(text) || (found is [MemberInfo only] && MemberNames.IsIdOf(only, text));
         Name ??= isById ? found.FirstOrDefault(member => member.IsStarted)?.Name : text;
 
-        // After a dead voter was removed from the usual odd number, an even number is left.
+        // Clusters usually have an odd number of voters, so an even number suggests that an earlier run has already removed the
+        // old one.
         bool hasVacancy = cluster.Voters % 2 == 0;
         bool hasJoined = hasVacancy && PeerUrls.Count == 0 && found is [{ IsLearner: true }] && found[0].Name == Name;
         MemberInfo[] candidates = isById ? found : [.. found.Where(member => !hasJoined && !IsAtNewUrls(member.PeerUrls))];
@@ -110,7 +116,8 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
                 : $"{text} has no name, so give the name or the peer URLs of the new member");
         }
 
-        // Without the old member, its name or id is mistyped unless there is a sign of an earlier run.
+        // The old member is not in the cluster. Unless there is a sign that an earlier run has removed it, assume that its name
+        // or id is mistyped.
         if (_oldId is null && NewIn(cluster) is null && !hasVacancy)
         {
             throw new ArgumentException($"{MemberNames.DescribeUnknown(members, text)}. If an earlier run has removed it, "

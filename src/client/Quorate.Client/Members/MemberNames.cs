@@ -5,7 +5,9 @@ namespace Quorate.Client.Members;
 /// <summary>Finds the members that a text stands for: an id in hexadecimal, or else a name.</summary>
 internal static class MemberNames
 {
-    /// <summary>All but one in 4,096 ids have at least so many digits.</summary>
+    /// <summary>
+    /// Ids are printed without leading zeros, and all but one in 4,096 have at least this many hexadecimal digits.
+    /// </summary>
     private const int UsualIdLength = 14;
 
     /// <summary>Whether a text counts as an id even if no member has it. Shorter ones, such as "db1", may be names.</summary>

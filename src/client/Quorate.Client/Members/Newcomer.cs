@@ -1,8 +1,8 @@
 namespace Quorate.Client.Members;
 
-/// <summary>A member that is about to be started, and the words of its command line.</summary>
-/// <param name="PeerUrl">Empty to let a member that joins choose it.</param>
-/// <param name="ClientUrl">The same.</param>
+/// <summary>A new member that is about to be started. It builds the command line for that start.</summary>
+/// <param name="PeerUrl">The peer URL; empty to let a member that starts with --join choose it.</param>
+/// <param name="ClientUrl">The client URL; empty to let a member that starts with --join choose it.</param>
 internal sealed record Newcomer(string Name, string PeerUrl, string ClientUrl = "", bool IsLearner = false)
 {
     /// <summary>
@@ -39,14 +39,20 @@ internal sealed record Newcomer(string Name, string PeerUrl, string ClientUrl = 
         return new Newcomer(name, peerUrl, $"{peer.Scheme}://{peer.Host}:{port}");
     }
 
-    /// <summary>For a member that adds itself, or finds itself added. It derives the URLs to listen on.</summary>
+    /// <summary>
+    /// Returns the command line with --join. Such a member adds itself to the cluster unless it was added already, and derives
+    /// the URLs to listen on from those that it advertises.
+    /// </summary>
     public string[] JoinCommand(IEnumerable<string> urls) =>
     [
         "etcd", "--name", Name, .. Flag("--initial-advertise-peer-urls", PeerUrl), .. Flag("--advertise-client-urls", ClientUrl),
         "--join", string.Join(',', urls), .. IsLearner ? ["--join-as-learner"] : Array.Empty<string>(),
     ];
 
-    /// <summary>For a member that was added, with the flags that every etcd has. It needs both URLs.</summary>
+    /// <summary>
+    /// Returns the command line for a member that was already added, using only flags that Go etcd has too. Both the peer URL and
+    /// the client URL must be known.
+    /// </summary>
     public string[] StartCommand(MemberAddition addition) =>
     [
         "etcd", "--name", Name, "--initial-advertise-peer-urls", PeerUrl, "--listen-peer-urls", ListenUrl(PeerUrl),
@@ -61,7 +67,10 @@ internal sealed record Newcomer(string Name, string PeerUrl, string ClientUrl = 
 
     private static string AddressOf(Uri url) => url.Host == "localhost" ? "127.0.0.1" : url.Host;
 
-    /// <summary>etcd listens only on addresses and on localhost. For another name, it listens on all addresses.</summary>
+    /// <summary>
+    /// Returns the URL to listen on for an advertised URL. etcd accepts only IP addresses and localhost there, so any other host
+    /// name is replaced by 0.0.0.0.
+    /// </summary>
     private static string ListenUrl(string url) => Parse(url) is { HostNameType: UriHostNameType.Dns, IsLoopback: false } named
         ? $"{named.Scheme}://0.0.0.0:{named.Port}" : url;
 }

@@ -32,7 +32,7 @@ internal sealed class GuardedLogger(ILogger logger) : ILogger
         }
         catch (Exception)
         {
-            // There is no other place to report it.
+            // The logger itself has failed, so there is no place to report the error.
         }
     }
 }

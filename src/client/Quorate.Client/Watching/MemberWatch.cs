@@ -3,7 +3,10 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Watching;
 
-/// <summary>A watch as a member knows it. A subscription has one, or two while it moves.</summary>
+/// <summary>
+/// One watch as it is registered at a member. A <c>WatchSubscription</c> normally has one, and two while it moves to another
+/// stream or start revision.
+/// </summary>
 /// <param name="owner">Null for a request that only tests whether the member responds.</param>
 internal sealed class MemberWatch(SharedWatchStream stream, WatchSubscription? owner, WatchCreateRequest request)
 {
@@ -25,12 +28,15 @@ internal sealed class MemberWatch(SharedWatchStream stream, WatchSubscription? o
     /// <summary>The first revision that the member sends; 0 until the watch is confirmed.</summary>
     public long Start { get; set; }
 
-    /// <summary>The watch's place among the confirmations of its stream, from 1; 0 until it is confirmed.</summary>
+    /// <summary>
+    /// The position of this watch's confirmation among all confirmations on its stream, counted from 1; 0 until it is confirmed.
+    /// </summary>
     public long Number { get; set; }
 
     /// <summary>
-    /// Joins fragments and divides replays, so that a reader holds little at a time. A fragment can end within a revision (spec
-    /// 02 §7.3). A batch never does, because a watch can resume only between revisions.
+    /// Regroups the events of responses into batches of about 64 KiB, so that a reader holds little at a time: it joins
+    /// fragments, and splits large responses with old events. A fragment can end within a revision (spec 02 §7.3). A batch never
+    /// does, because a watch can resume only between revisions.
     /// </summary>
     /// <param name="from">The revision before which events are dropped.</param>
     public IEnumerable<WatchResponse> Batch(WatchResponse response, long from)

@@ -7,8 +7,9 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// A stream with many watches. It waits for a slow reader only if it has no other watch. It never resumes: when it
-/// fails, each watch learns why, and its reader decides what to do. Callers hold the lock of <see cref="WatchStreams"/>.
+/// One gRPC stream that carries many watches. It keeps reading when the reader of one watch is slow, unless that is its only
+/// watch. The stream never reconnects: when it fails, it tells each watch why, and each <c>WatchReader</c> resumes by itself.
+/// Callers hold the lock of <see cref="WatchStreams"/>.
 /// </summary>
 internal sealed class SharedWatchStream
 {
@@ -18,7 +19,10 @@ internal sealed class SharedWatchStream
     /// <summary>The number of groups among which the watches are divided to find one whose messages are too large.</summary>
     private const int SearchGroups = 8;
 
-    /// <summary>By default, nginx ends a stream after 1 MiB of requests. Cancellations and checks need the rest.</summary>
+    /// <summary>
+    /// The stream accepts no more watches after this many bytes of create requests. By default, nginx ends a stream after 1 MiB
+    /// of requests, and the rest of that is left for cancellations and progress requests.
+    /// </summary>
     private const int MaxCreationBytes = 256 * 1024;
 
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(5);
@@ -68,13 +72,19 @@ internal sealed class SharedWatchStream
 
     public int Count { get; private set; }
 
-    /// <summary>Whether the member has dropped a progress request, and has reported nothing since.</summary>
+    /// <summary>Whether the member has left a progress request unanswered, and has sent no progress report since.</summary>
     public bool IsOverdue { get; private set; }
 
-    /// <summary>Whether the member has just responded to a create request, so that a watch only waits for its turn.</summary>
+    /// <summary>
+    /// Whether the member has answered a create request within the last second. It is then working through the queue, so a watch
+    /// that is still unconfirmed should not time out.
+    /// </summary>
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
-    /// <summary>Whether the stream is not read, so that flow control holds back the member. It then gets no new watch.</summary>
+    /// <summary>
+    /// Whether the client has stopped reading the stream, so that HTTP/2 flow control holds the member back. A paused stream gets
+    /// no new watches.
+    /// </summary>
     public bool IsPaused => _streams.Memory.PauseOf(this) is not null;
 
     private TimeProvider Time => _streams.Options.TimeProvider;
@@ -87,7 +97,8 @@ internal sealed class SharedWatchStream
         Count++;
         _creations.Add(watch);
 
-        // The first attempt of a lone watch hinders nobody, so it may wait until the first check.
+        // Start the timeout for the confirmation, except for the first attempt of the stream's first watch. That one delays no
+        // other watch, so it is enough that the periodic check notices a silent member.
         if (++_added > 1 || _failures > 0)
         {
             ExpectResponse();
@@ -108,12 +119,14 @@ internal sealed class SharedWatchStream
         watch.IsRemoved = true;
         if (watch.Number > 0)
         {
-            // Also after a compaction: until then the member keeps the watch, and reports no progress (spec 02 §7.4).
+            // Send the cancellation even if the member has reported a compaction. Until it gets one, it keeps the watch, and
+            // reports no progress on this stream (spec 02 §7.4).
             _confirmed.Remove(watch.Id);
             SendCancel(watch.Id);
         }
 
-        // A stream that works stays until the next check, because locks open and close watches in quick succession.
+        // A healthy stream stays open without watches until the next periodic check, because locks open and close watches in
+        // quick succession and can reuse it.
         if (--Count == 0 && (isSpent || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
@@ -122,7 +135,10 @@ internal sealed class SharedWatchStream
         return _progress.Remove(watch);
     }
 
-    /// <summary>Passes the next progress report to a watch. It has the revision 0 if the other side sends none.</summary>
+    /// <summary>
+    /// Requests a progress report for a watch. etcd's proxy sends none, so there a waiting reader gets a substitute with the
+    /// revision 0.
+    /// </summary>
     public void RequestProgress(MemberWatch watch)
     {
         if (_creations.EchoesIds)
@@ -174,7 +190,8 @@ internal sealed class SharedWatchStream
         }
         catch (Exception error) when (error is RpcException or OperationCanceledException)
         {
-            // The call has ended. Its responses, which may still be unread, end with the better reason.
+            // The call has ended. Give the read loop time to fail the stream first, because the responses that it has yet to read
+            // end with a more precise error than this one.
             await Task.Delay(Endpoint.Patience, Time).ConfigureAwait(false);
             Fail(error as RpcException);
         }
@@ -194,7 +211,8 @@ internal sealed class SharedWatchStream
         _progress.Note(response, watch, _confirmations);
         if (watch?.Owner is { IsFull: true, Purpose: WatchPurpose.Events } slow && response.Events.Count > 0)
         {
-            // The reader continues alone. Caches and locks stay, because they would have to read their state again.
+            // This watch's reader is too slow, so move it to a stream of its own, which can be paused. Watches of caches and
+            // locks are not moved, because their owners would have to read their state again.
             slow.Lose(watch, nextGroup: new object());
         }
 
@@ -209,7 +227,8 @@ internal sealed class SharedWatchStream
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
             if (Group is not null)
             {
-                // Where each watch gets a notice of its own, it knows its revision already.
+                // The member reports progress, so the watches of this group have caught up and can move to a common stream. If it
+                // sends a separate report for each watch, each one knows its revision already, and 0 is passed.
                 _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle(
                     response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0, _revision));
             }
@@ -220,7 +239,8 @@ internal sealed class SharedWatchStream
     {
         if (!response.Canceled && !_creations.EchoesIds)
         {
-            // etcd's proxy confirms watches in any order, and ends a whole stream when one short queue overflows.
+            // The server has ignored the id that the client chose, so it is etcd's proxy. That proxy confirms watches in any
+            // order, and ends a whole stream when one short queue overflows. So give each watch a stream of its own from now on.
             _route.Connection.ChoosesWatchIds = true;
             Retire();
             _creations.Pending.ToList().ForEach(other => other.Owner?.Lose(other, nextGroup: new object()));
@@ -238,7 +258,10 @@ internal sealed class SharedWatchStream
         watch.Owner?.Receive(watch, response);
     }
 
-    /// <summary>The liveness check of all watches. Its traffic also keeps proxies from closing the stream as idle.</summary>
+    /// <summary>
+    /// The periodic check that the member still serves this stream, made once for all its watches. Its traffic also keeps proxies
+    /// from closing the stream as idle.
+    /// </summary>
     private void Check()
     {
         lock (_streams.Lock)
@@ -256,19 +279,22 @@ internal sealed class SharedWatchStream
             }
             else
             {
-                // etcd's proxy only logs an error for a progress request. Cancelling an unknown watch has no effect.
+                // etcd's proxy does not answer a progress request, and logs an error for it. To create traffic, cancel a watch
+                // that does not exist, which has no effect.
                 SendCancel(long.MaxValue);
                 ExpectResponse();
             }
         }
 
-        // If the whole connection is silent, the watches need another to resume on. HTTP/2's pings take twice as long.
+        // Also have the connection checked. If all of it is silent, the watches need another one to resume on, and HTTP/2's pings
+        // would take twice as long to show that.
         _ = _route.Endpoint.ExpectResponseAsync();
     }
 
     /// <summary>
-    /// An interrupted cache has to read its range again. So its stream gets a response between the checks too, which leaves more
-    /// of the allowed silence for a stall. Naming one watch spares a proxy the work for all others.
+    /// Requests a progress report halfway between two checks, on streams of caches only. An interruption is costly for a cache,
+    /// which then reads its whole range again. With more frequent responses, a member can stall for longer before the stream's
+    /// silence reaches the limit. The request names only one watch, so that a proxy need not ask for all of them.
     /// </summary>
     private void SendHeartbeat()
     {
@@ -282,8 +308,9 @@ internal sealed class SharedWatchStream
     }
 
     /// <summary>
-    /// Requests progress until the member reports it. A member drops the request while any watch of the stream catches up, or
-    /// waits for its first revision (spec 02 §7.5). New watches therefore avoid an overdue stream, and waiting ones are rewound.
+    /// Requests a progress report, and repeats the request until one arrives. A member ignores the request while any watch of the
+    /// stream is catching up or waits for a future start revision (spec 02 §7.5). So new watches avoid a stream whose report is
+    /// overdue, and after the last attempt, watches that wait for a future revision are restarted at the current one.
     /// </summary>
     private void Ask(int attempt)
     {
@@ -295,9 +322,11 @@ internal sealed class SharedWatchStream
 
         if (attempt == 1 && Silence >= s_step && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
         {
-            // Silence proves nothing yet. But a live member refuses an empty range, with any token, and tells its revision.
-            // A key that the user may not read would be audited as a denial. The end 0 would mean all keys. Recent etcd
-            // refuses a negative revision before it looks at the token, and so logs nothing if that has expired.
+            // A missing report does not prove that the member hangs, so send a probe that a live member always answers: a watch
+            // on an empty range, which it refuses whatever the token, in a response that carries its revision. The probe uses the
+            // key of a real watch, because a key that the user may not read would be audited as a denial. It avoids the key 0,
+            // which as the end of a range means all keys. Its start revision is negative, because recent etcd refuses that before
+            // it looks at the token, and so logs nothing if the token has expired.
             ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
             _creations.Add(new MemberWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
         }
@@ -316,8 +345,9 @@ internal sealed class SharedWatchStream
     }
 
     /// <summary>
-    /// Fails the stream if it stays silent while it owes the response to a create request. Nothing else on the connection counts,
-    /// because a load balancer responds also when this member hangs. Counting in steps ignores a pause of this process.
+    /// Fails the stream if it stays silent while a create request is unanswered. Traffic on other streams of the connection does
+    /// not count, because a load balancer keeps responding when this member hangs. The time is counted in short steps and not
+    /// read from a clock, so that a pause of this process is not mistaken for the member's silence.
     /// </summary>
     private void ExpectResponse(int silentSteps = 0)
     {
@@ -330,7 +360,8 @@ internal sealed class SharedWatchStream
         TimeSpan limit = _route.Endpoint.Limit(1 << Math.Min(_failures, 5));
         if (silentSteps * s_step > limit)
         {
-            // New watches lose nothing by leaving. Running ones wait as long as if the silence had begun right after a check.
+            // Watches that are not confirmed yet fail now, since they lose nothing by trying another member. For running watches
+            // an interruption is costly, so they wait until the silence has also lasted a whole check interval.
             var failure = new RpcException(new Status(StatusCode.Unavailable, "the member does not respond"));
             foreach (MemberWatch waiting in _creations.Pending.Where(watch => watch.Owner is not null).ToList())
             {
@@ -359,7 +390,8 @@ internal sealed class SharedWatchStream
         {
             Close();
 
-            // The error does not name its watch. So the watches are divided again and again, until that one fails alone.
+            // An error about a message that is too large does not say which watch it was for. So spread the watches over several
+            // new streams, and repeat that at each failure, until the culprit is alone on its stream and only it fails.
             object[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
                 ? [.. Enumerable.Range(0, SearchGroups).Select(_ => new object())] : null;
             MemberWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
@@ -387,7 +419,8 @@ internal sealed class SharedWatchStream
             _checkTimer.Dispose();
             _requests.Writer.Complete();
 
-            // Not under the lock, because the HTTP handler may run continuations of other streams.
+            // Dispose the call outside the lock, because the HTTP handler may run continuations of other streams while it does
+            // so.
             _ = Task.Run(_call.Dispose);
         }
     }

@@ -4,15 +4,20 @@ namespace Quorate.Client.Watching;
 
 /// <summary>Merges the progress requests of a stream's watches, and finds the revision after which they can resume.</summary>
 /// <remarks>
-/// A progress report speaks for the whole stream, but old etcd can send it before its events (spec 02 §7.5), and it may predate a
-/// watch that was confirmed first. So a report counts only for the watches confirmed before it, and only once a much later report
-/// has arrived with none of its events in between.
+/// A watch that resumes after a reported revision skips everything up to it, so accepting a wrong report would lose events. A
+/// report refers to the whole stream, and can be wrong for a watch in two ways. It may have been made before that watch existed,
+/// so it counts only for the watches that were confirmed before it arrived. And old versions of etcd can send it ahead of the
+/// events that it covers (spec 02 §7.5). So a report is first only a candidate. It is accepted when another report arrives at
+/// least <c>s_probation</c> later, and is discarded if an event that it claimed to cover arrives after it.
 /// </remarks>
 internal sealed class StreamProgress(TimeProvider time, Action<WatchRequest> send)
 {
     private static readonly TimeSpan s_probation = TimeSpan.FromSeconds(3.5);
 
-    /// <summary>The age at which a request counts as dropped, so that the next one no longer waits for it.</summary>
+    /// <summary>
+    /// The age at which an unanswered progress request counts as ignored by the member, so that the next one is sent without
+    /// waiting for it.
+    /// </summary>
     private static readonly TimeSpan s_dropped = TimeSpan.FromMilliseconds(50);
 
     private readonly HashSet<MemberWatch> _asked = [];
@@ -70,7 +75,8 @@ internal sealed class StreamProgress(TimeProvider time, Action<WatchRequest> sen
     {
         if (_queued.Count > 0 && (_asked.Count == 0 || time.GetElapsedTime(_askedAt) >= s_dropped))
         {
-            // A long list would save the proxy little, and count against nginx's limit for the requests of a stream.
+            // Name the watches only if they are few. A long list would save Quorate's proxy little work, and would count against
+            // nginx's limit on the request bytes of a stream.
             send(ProgressScope.RequestFor(_queued.Count <= 16 ? _queued.Select(watch => watch.Id) : []));
             _asked.UnionWith(_queued);
             _queued.Clear();

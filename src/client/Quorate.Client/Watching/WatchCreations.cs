@@ -3,8 +3,9 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// Sends the create requests of a stream, and pairs each confirmation or refusal with its watch. Members repeat the id that the
-/// client has chosen, so many requests can be in flight. The first one is sent alone, because etcd's proxy does not.
+/// Sends the create requests of a stream, and pairs each confirmation or refusal with its watch. Members echo the id that the
+/// client has chosen, so many requests can be in flight. etcd's proxy assigns its own ids instead, so the first request is sent
+/// alone, to find out which kind of server this is.
 /// </summary>
 internal sealed class WatchCreations(Action<WatchRequest> send, Action<MemberWatch, WatchResponse> answered)
 {
@@ -23,7 +24,7 @@ internal sealed class WatchCreations(Action<WatchRequest> send, Action<MemberWat
 
     public void Add(MemberWatch watch)
     {
-        // That proxy counts from 0, so it never chooses the same id by chance.
+        // Ids start at 1. etcd's proxy numbers watches from 0, so its first id cannot be mistaken for an echo of the client's.
         watch.Id = ++_lastId;
         _unsent.Enqueue(watch);
         SendMore();
@@ -50,7 +51,8 @@ internal sealed class WatchCreations(Action<WatchRequest> send, Action<MemberWat
             answered(watch, response);
         }
 
-        // A refusal has no id, and may overtake a confirmation. Its watch is known once all others are confirmed.
+        // A refusal carries no watch id, and may overtake a confirmation. So refusals are collected until every other request in
+        // flight is confirmed; the remaining requests must be the refused ones.
         if (_refusals.Count == _inFlight.Count)
         {
             foreach ((MemberWatch watch, WatchResponse refusal) in _inFlight.Zip(_refusals))
@@ -74,7 +76,8 @@ internal sealed class WatchCreations(Action<WatchRequest> send, Action<MemberWat
             {
                 (watch.Request.WatchId, watch.Request.Fragment) = (watch.Id, true);
 
-                // Where the stream may get no progress reports, periodic notifications keep the revision of a watch recent.
+                // Unless the server is known to be a member, it may be etcd's proxy, which ignores progress requests. Ask for
+                // periodic notifications instead, so that the revision at which the watch would resume stays recent.
                 watch.Request.ProgressNotify |= !EchoesIds;
                 _inFlight.Add(watch);
                 send(new WatchRequest { CreateRequest = watch.Request });

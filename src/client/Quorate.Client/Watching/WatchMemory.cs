@@ -3,9 +3,10 @@ using Quorate.Client.Connections;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// Bounds what the watches of a client have received but not read. A third of the limit is common to all watches. The rest gives
-/// each paused stream room for its HTTP/2 window and for its last message. All other streams are read at once, so nothing stays
-/// in their windows. Callers hold the lock of <see cref="WatchStreams"/>.
+/// Limits the memory for responses that the watches of a client have received but their readers have not taken yet. A third of
+/// the limit is a pool for all watches. The other two thirds are reserved for paused streams: each needs room for its HTTP/2
+/// window and for its last message. All other streams are read continuously, so nothing accumulates in their windows. Callers
+/// hold the lock of <see cref="WatchStreams"/>.
 /// </summary>
 internal sealed class WatchMemory(int limit)
 {
@@ -20,7 +21,10 @@ internal sealed class WatchMemory(int limit)
     /// <summary>Returns a task that ends when the stream may be read again; null if it is not paused.</summary>
     public Task? PauseOf(SharedWatchStream stream) => _pauses.GetValueOrDefault(stream).End?.Task;
 
-    /// <summary>Lets flow control hold back the member for a stream's only watch, if another window fits.</summary>
+    /// <summary>
+    /// Stops reading the stream whose only watch this is, so that flow control holds the member back. It does nothing if the
+    /// memory reserved for paused streams is used up.
+    /// </summary>
     public void Pause(WatchSubscription watch)
     {
         if (_pauses.Count < MaxPauses)
@@ -44,8 +48,9 @@ internal sealed class WatchMemory(int limit)
     }
 
     /// <summary>
-    /// If the common part is full, frees a quarter, so that this is rare. The rest is shared evenly, and what a watch does not
-    /// need goes to the others. So only the slowest readers lose events, and abandoned watches cannot crowd out the others.
+    /// If the common pool is full, drops unread responses until a quarter of it is free, so that this is rarely needed. The
+    /// remaining room is divided evenly among the watches, and what one does not need goes to the others. So only the slowest
+    /// readers have responses dropped, which they fetch again later, and abandoned watches cannot crowd out the others.
     /// </summary>
     public void EnforceLimit()
     {

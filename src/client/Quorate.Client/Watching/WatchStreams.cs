@@ -9,14 +9,16 @@ namespace Quorate.Client.Watching;
 /// </summary>
 internal sealed class WatchStreams(ClusterConnection cluster)
 {
-    /// <summary>The number of further streams that new watches try while the first one is overdue.</summary>
+    /// <summary>How many additional streams new watches may use while progress reports are overdue on the usual one.</summary>
     private const int SpareStreams = 2;
 
     private static readonly TimeSpan s_outagePause = TimeSpan.FromMilliseconds(25);
 
     private readonly Dictionary<Key, SharedWatchStream> _open = [];
 
-    /// <summary>It is never disposed, because its waiters would then wait forever.</summary>
+    /// <summary>
+    /// Lets one watch at a time pass <c>AwaitTurnAsync</c>. It is never disposed, because its waiters would then wait forever.
+    /// </summary>
     private readonly SemaphoreSlim _resuming = new(1, 1);
 
     /// <summary>Guards this object, its streams and their subscriptions.</summary>
@@ -26,7 +28,10 @@ internal sealed class WatchStreams(ClusterConnection cluster)
 
     public EtcdClientOptions Options => cluster.Options;
 
-    /// <summary>Whether there are more streams than purposes explain, as when each call has a header of its own.</summary>
+    /// <summary>
+    /// Whether unusually many streams are open, as when an interceptor gives each call a different header. Streams without
+    /// watches are then closed at once, since they are unlikely to be reused.
+    /// </summary>
     public bool AreMany => _open.Count > 4 * cluster.Endpoints.Count;
 
     /// <summary>Spaces out the attempts to resume while no member is ready, so many watches cost as little as a few.</summary>
@@ -61,8 +66,9 @@ internal sealed class WatchStreams(ClusterConnection cluster)
         string headers = string.Join('\n', (options.Headers ?? Metadata.Empty)
             .Select(header => $"{header.Key}:{(header.IsBinary ? Convert.ToHexString(header.ValueBytes) : header.Value)}"));
 
-        // The streams below 0 are unshared, so they can be paused: etcd sends up to 1,000 revisions even after a cancellation.
-        // Only a reader that has proved slow gets one, because a proxy such as nginx needs a connection for each stream.
+        // A stream with a negative index carries only one watch, so it can be paused. That is better than cancelling the watch,
+        // after which etcd still sends up to 1,000 revisions. Only a watch whose reader has already proved slow gets such a
+        // stream, because a proxy such as nginx needs a connection for each stream.
         for (int index = watch.WasDisplaced && group == WatchSubscription.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
         {
             var key = new Key(watch.Route.Connection, watch.Purpose, group, index, headers, options.Credentials,

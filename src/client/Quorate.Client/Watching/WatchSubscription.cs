@@ -17,7 +17,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <summary>The approximate memory of the objects of a response or an event, in bytes.</summary>
     private const int Overhead = 200;
 
-    /// <summary>The time in which a member cancels a watch whose start is compacted. etcd looks every 100 ms.</summary>
+    /// <summary>
+    /// How long a successor must exist before it replaces the current watch, unless it delivers events earlier. A member first
+    /// confirms a watch whose start revision is compacted, and cancels it only later; etcd checks for that every 100 ms.
+    /// </summary>
     private static readonly TimeSpan s_trial = TimeSpan.FromSeconds(1);
 
     private readonly LinkedList<(WatchResponse Response, long Size)> _unread = new();
@@ -29,7 +32,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private MemberWatch? _watch;
     private MemberWatch? _successor;
 
-    /// <summary>The first revision that has not been delivered, and its value at the last switch to a successor.</summary>
+    /// <summary>
+    /// <c>Now</c> is the first revision that has not been delivered. <c>AtMove</c> is the value that it had when a successor last
+    /// took over; the successor's events before that revision are duplicates.
+    /// </summary>
     private (long Now, long AtMove) _next;
     private bool _hasEvents;
     private bool _hasEnded;
@@ -45,18 +51,24 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     public int Failures => failures;
 
     /// <summary>
-    /// Null if the watch is settled. Otherwise it is catching up, and shares a stream only with the watches of the same group, so
-    /// that it does not delay the settled ones.
+    /// Null for a watch that is up to date ("settled"). A watch that is still catching up has a group, and shares a stream only
+    /// with the watches of the same group, so that it does not delay the settled ones.
     /// </summary>
     public object? Group { get; set; }
 
-    /// <summary>Whether the client has ended the subscription, so that it should continue in its <see cref="Group"/>.</summary>
+    /// <summary>
+    /// Whether the client itself, and not a failure, has ended the subscription. The reader then reopens the watch on a stream of
+    /// its <see cref="Group"/>.
+    /// </summary>
     public bool IsDisplaced { get; private set; }
 
     /// <summary>Whether the subscription continues one that was displaced.</summary>
     public bool WasDisplaced { get; init; }
 
-    /// <summary>Whether the reader will take the next response. That is never dropped, so every watch advances.</summary>
+    /// <summary>
+    /// Whether the reader is waiting and will take the next response at once. That response does not count against the memory
+    /// limit and is never dropped, so every watch makes progress however full the memory is.
+    /// </summary>
     public bool IsWaiting { get; set; }
 
     /// <summary>Opens a real stream with the headers of this watch.</summary>
@@ -69,13 +81,19 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// <summary>Whether the reader is so far behind that the watch takes no more events.</summary>
     public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / 16;
 
-    /// <summary>Whether the stream should wait for the reader. A replay reads little ahead, since its window does that.</summary>
+    /// <summary>
+    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch that is catching up
+    /// gets a much smaller buffer, because its HTTP/2 window already holds the data that follows.
+    /// </summary>
     public bool NeedsPause => Group is null ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
 
     /// <summary>The highest revision at which a member has confirmed the watch.</summary>
     public long ConfirmedAt { get; private set; }
 
-    /// <summary>After the last response, a header up to whose revision the watch has missed nothing.</summary>
+    /// <summary>
+    /// A header up to whose revision the watch has missed no event; null if none is known. It is available only once the reader
+    /// has taken every queued response, because resuming there earlier would skip them.
+    /// </summary>
     public ResponseHeader? Reached => _isDrained ? _reached : null;
 
     public WatchResponse Current { get; private set; } = null!;
@@ -178,7 +196,8 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
             Deliver(response);
             if (Group == CatchingUp && failures == 0 && watch.Start > ConfirmedAt + 1 && !route.Connection.ChoosesWatchIds)
             {
-                // The user has asked for a future revision. By the next check, the token may have expired.
+                // The user has asked for a future revision, which would block progress reports on this stream. Rewind the watch
+                // now and not at the next periodic check, when its token may have expired.
                 Rewind(watch, ConfirmedAt);
             }
         }
@@ -202,7 +221,8 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     {
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
 
-        // A revision cannot be divided, so its reader needs that memory in any case. One of any size therefore fits, but not two.
+        // A revision cannot be split, so its reader needs that memory in any case. Count a response as at most just over half of
+        // the pool: then one response of any size fits, but two huge ones do not.
         size = Math.Min(size, (streams.Memory.CommonBytes / 2) + 1);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
@@ -210,7 +230,11 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         _arrival?.TrySetResult();
     }
 
-    /// <summary>Drops the newest response. The reader fetches it again after it has read the others.</summary>
+    /// <summary>
+    /// Drops the newest unread response to free memory, and ends the subscription. No event is lost: the reader takes the older
+    /// responses, and then reopens the watch after the last of them. The recorded progress is discarded, because resuming from
+    /// there would skip the dropped response.
+    /// </summary>
     public void DropNewest()
     {
         Lose(_watch, nextGroup: CatchingUp);
@@ -219,7 +243,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         _unread.RemoveLast();
     }
 
-    /// <summary>Joins the settled watches once the reader has caught up too. An idle watch moves only to free a stream.</summary>
+    /// <summary>
+    /// Moves a watch that has caught up to a stream of settled watches, once its reader has taken everything. A watch that has
+    /// had no events stays in the common catching-up group, unless it was displaced and may occupy a stream of its own.
+    /// </summary>
     /// <param name="reached">A recent revision to start at, since that of the last event may be compacted; null to wait.</param>
     /// <param name="revision">The member's revision. A later start would need a <see cref="Rewind"/>.</param>
     public void Settle(long? reached, long revision)
@@ -232,8 +259,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     }
 
     /// <summary>
-    /// Starts a watch that waits for its first revision at the member's current one instead. It spares the groups that search for
-    /// an oversized message, because that may be the current revision.
+    /// Restarts a watch that waits for a future revision at the member's current one, because the member sends no progress
+    /// reports on a stream with such a watch. The extra events are filtered out. Watches in the groups that search for an
+    /// oversized message are left alone, because the current revision may be the oversized one.
     /// </summary>
     public void Rewind(MemberWatch watch, long revision)
     {
@@ -260,9 +288,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     }
 
     /// <summary>
-    /// Creates a successor while the current watch keeps delivering. If the member refuses the successor, the current watch
-    /// stays, and the move is not retried. The successor starts no later than the first undelivered revision, and drops the
-    /// events that were delivered before the switch, so no event is lost or repeated.
+    /// Moves the watch by creating a second one, the successor, while the current watch keeps delivering. If the member refuses
+    /// the successor, the current watch stays, and the move is not retried. The successor starts no later than the first revision
+    /// that can have an undelivered event, so no event is lost. At the switch, the current watch is cancelled and its position is
+    /// recorded in <c>_next.AtMove</c>. The successor's events before that position are dropped, so none is repeated.
     /// </summary>
     private void Move(SharedWatchStream target, long start) =>
         _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = start });
