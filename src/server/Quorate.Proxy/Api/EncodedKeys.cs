@@ -4,12 +4,15 @@ using Quorate.Protocol.Wire;
 
 namespace Quorate.Proxy.Api;
 
-/// <summary>Works on the encoded responses of the key-value service. Parsed, they would take several times the memory.</summary>
+/// <summary>
+/// Reads and edits responses of the key-value service in their protobuf encoding, because parsing them would take several times
+/// the memory.
+/// </summary>
 internal static class EncodedKeys
 {
     private const byte HeaderTag = 0x0a;
 
-    /// <summary>The fields that lead to keys, with their types.</summary>
+    /// <summary>The message fields that are keys or can contain keys, each with the type of its value.</summary>
     private static readonly Dictionary<(Type Message, int Field), Type> s_fields = new()
     {
         [(typeof(KeyValue), KeyValue.KeyFieldNumber)] = typeof(byte[]),

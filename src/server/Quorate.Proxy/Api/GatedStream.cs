@@ -4,8 +4,8 @@ using Quorate.Http.Listening;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// The body of a member's response. A large gRPC message goes to <paramref name="memory"/>, and the reader gets the
-/// placeholder of <see cref="LargeMessages"/> instead.
+/// Wraps the body of a member's HTTP response. It diverts each large gRPC message to <paramref name="memory"/>, which counts it
+/// in the budget, and gives gRPC's client the placeholder of <see cref="LargeMessages"/> instead.
 /// </summary>
 internal sealed class GatedStream(Stream body, ResponseMemory memory, int maxMessageSize = int.MaxValue) : AsyncReadStream
 {
@@ -24,7 +24,8 @@ internal sealed class GatedStream(Stream body, ResponseMemory memory, int maxMes
             _left = count == _prefix.Length ? BinaryPrimitives.ReadUInt32BigEndian(_prefix.AsSpan(1)) : 0;
             memory.HasResponded |= _left > Math.Min(ResponseMemory.SmallSize, maxMessageSize);
 
-            // gRPC refuses a message above its limit by the prefix. Members compress nothing for the proxy.
+            // A message above the size limit is passed through, because gRPC refuses it as soon as it reads the length. So is a
+            // compressed one, which members never send to the proxy.
             if (_left > ResponseMemory.SmallSize && _left <= maxMessageSize && _prefix[0] == 0)
             {
                 await memory.ReceiveAsync(body, (int)_left, cancellationToken).ConfigureAwait(false);

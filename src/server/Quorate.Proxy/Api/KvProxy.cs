@@ -17,7 +17,7 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
         string caller = Upstream.CallerOf(context);
         if (request.Serializable && cache.Find(caller, request) is { } known && known.Header.Revision >= _order.Minimum)
         {
-            // Each client gets an encoded copy.
+            // The cached response is encoded anew for each client, so the call must be admitted for that much memory.
             if (context is GrpcCall call)
             {
                 call.Progressed += call.Stream.TouchTicket;
@@ -37,7 +37,8 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
     public override Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream,
         ServerCallContext context)
     {
-        // A stream cannot be repeated once a part of it was forwarded, so only a linearizable read keeps the order.
+        // A streamed read whose revision turns out too old cannot be repeated, because a part of it was forwarded already. So if
+        // reads must never go backwards, it is made linearizable.
         request.Serializable &= !_order.IsEnabled;
         return upstream.StreamAsync(context, responseStream,
             (calls, options) => new KV.KVClient(calls).RangeStream(request, options),
@@ -76,8 +77,8 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
     }
 
     /// <summary>
-    /// Removes the keys of a write from the cache as soon as its response begins, which may then take long. It does so after a
-    /// failure too, because the write may have been applied.
+    /// Forwards a write, and removes the cached results for its keys. It does so as soon as the response begins, because sending
+    /// a large one can take long, and again at the end. It also does so after a failure, because the write may have been applied.
     /// </summary>
     private async Task<T> WriteAsync<T>(IMessage request, ServerCallContext context, Func<Task<T>> forward)
     {

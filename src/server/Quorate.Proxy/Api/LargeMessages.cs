@@ -11,7 +11,10 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 internal sealed class LargeMessages : Interceptor
 {
-    /// <summary>A channel remembers each method object that it has seen, so there is only one for each method.</summary>
+    /// <summary>
+    /// The adapted copy of each method. The copies are cached, because a gRPC channel keeps every method object that it has seen,
+    /// so a new one for each call would leak.
+    /// </summary>
     private readonly ConcurrentDictionary<IMethod, IMethod> _methods = [];
 
     /// <summary>What gRPC reads in place of a large message: a prefix and one byte, which is never a valid message.</summary>

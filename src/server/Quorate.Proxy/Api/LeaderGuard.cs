@@ -8,8 +8,9 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Ends streams if the cluster loses its leader and the client has asked for that (spec 02 §7.6). Members do this for their own
-/// streams. But the proxy moves its streams to another member then, so its clients would not notice.
+/// Ends a client's streams when the cluster loses its leader, if the client has asked for that (spec 02 §7.6). Members do this
+/// for their own streams. But the proxy reacts by moving its streams to another member, so without this class its clients would
+/// never notice.
 /// </summary>
 internal sealed class LeaderGuard(EtcdClient client, Supervisor supervisor)
 {

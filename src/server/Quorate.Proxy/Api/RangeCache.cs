@@ -10,6 +10,11 @@ namespace Quorate.Proxy.Api;
 /// through this proxy changes its range. It is removed after ten seconds in any case, because other clients write without this
 /// proxy. The results count in the memory budget, which takes them away when calls need the room. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// A read and a write can overlap, so that the read's old result arrives after the write has already removed the cached ones.
+/// Caching it then would hide the write from the very client that made it. So every removal increments <c>Mark</c>, and a result
+/// is cached only if <c>Mark</c> has not changed since its request was sent.
+/// </remarks>
 internal sealed class RangeCache : IDisposable
 {
     /// <summary>The maximum number of results. Each write checks all of them.</summary>
@@ -67,7 +72,10 @@ internal sealed class RangeCache : IDisposable
     /// <param name="mark">
     /// The value of <see cref="Mark"/> before the request was sent. If it has changed, the result is not cached.
     /// </param>
-    /// <param name="response">Null if it was not parsed. One that is not cached still supersedes the cached one.</param>
+    /// <param name="response">
+    /// The response; null if it was relayed without being parsed. Even a response that is not cached removes the older result for
+    /// the same request.
+    /// </param>
     public void Add(string caller, RangeRequest request, RangeResponse? response, long mark)
     {
         int size = (response?.CalculateSize() ?? 0) + request.CalculateSize();

@@ -39,7 +39,8 @@ internal sealed class ReadOrder(EtcdClient client)
     public async Task<T> CallAsync<T>(Func<Task<T>> call, Func<T, ResponseHeader?> headerOf, bool isSerializable,
         CancellationToken cancellation)
     {
-        // Answers that arrive during this read do not count: under a steady load of writes, it would never be new enough.
+        // Fix the minimum before the first attempt. If it rose with the answers that other calls get meanwhile, this read might
+        // never be recent enough under a steady load of writes.
         long minimum = isSerializable ? Minimum : 0;
         for (int attempt = 1; ; attempt++)
         {

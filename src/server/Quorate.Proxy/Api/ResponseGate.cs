@@ -1,8 +1,8 @@
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Lets <see cref="ResponseMemory.Current"/> decide when the messages of a member are received. gRPC's client allocates a whole
-/// message as soon as it knows the length, so this must happen below it.
+/// An HTTP handler that lets <see cref="ResponseMemory.Current"/> decide when a member's messages are received. gRPC's client
+/// allocates a whole message as soon as it knows the length, so the memory budget has to be checked in a layer below it.
 /// </summary>
 internal sealed class ResponseGate(HttpMessageHandler inner, int maxMessageSize) : DelegatingHandler(inner)
 {

@@ -6,16 +6,20 @@ using Quorate.Http.Rpc;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Receives the large responses of one call from a member, within the memory budget. A response is received whole if it has room,
-/// so that the call can be retried at another member. Otherwise it is relayed piece by piece, or waits if the proxy must look
-/// into it. HTTP/2's flow control keeps the rest at the member.
+/// Receives the large responses of one call from a member, within the memory budget. If the budget has room, a response is
+/// received whole, so that the call can still be retried at another member. Otherwise it is relayed to the client piece by piece
+/// or, if the proxy has to inspect or change it, it waits for room. Meanwhile HTTP/2's flow control keeps the rest of it at the
+/// member.
 /// </summary>
 internal sealed class ResponseMemory : IDisposable
 {
     /// <summary>Responses up to this size in bytes are not counted.</summary>
     public const int SmallSize = 16 * 1024;
 
-    /// <summary>In bytes: what a member may send on a stream that the proxy does not read, and the piece in transit.</summary>
+    /// <summary>
+    /// The memory of a stream that the proxy is not reading, in bytes: the HTTP/2 window that the member may fill, and one piece
+    /// that is being relayed.
+    /// </summary>
     public const int Window = StreamWindows.Narrow + Piece;
 
     private const int Piece = 32 * 1024;
@@ -79,7 +83,8 @@ internal sealed class ResponseMemory : IDisposable
         Release();
         _call?.Stream.IsResumable = true;
 
-        // A parsed response is in memory three times: as received, as a message, and as sent. But it can be cached.
+        // A parsed response is in memory three times: as received, as a message, and as sent. Only a parsed response can be
+        // cached, so it is parsed if the budget has memory to spare, and otherwise stays encoded if its type allows that.
         bool isSpare = _reservation.TryAddSpare(3L * size), staysEncoded = !isSpare && EncodedKeys.Knows(Type);
         long limit = Account.Budget.Limit, bytes = staysEncoded ? size : 3L * size;
         if (!isSpare && MayRelay && _call is not null && !TryReserveFree(bytes))
@@ -94,7 +99,8 @@ internal sealed class ResponseMemory : IDisposable
                 $"etcdserver: the member's response of {size} bytes is too large for the proxy's memory"));
         }
 
-        // Two fifths of the budget are enough to keep out a second huge response.
+        // Reserve at most two fifths of the budget, even for a response that needs more. A huge response then fits at all, and
+        // that much is enough to keep out a second huge one.
         await ReserveAsync(Math.Min(bytes, limit * 2 / 5), cancellation).ConfigureAwait(false);
         int start = staysEncoded ? MessagePrefix.Length : 0;
         byte[] message = GC.AllocateUninitializedArray<byte>(start + size);
@@ -104,7 +110,7 @@ internal sealed class ResponseMemory : IDisposable
                 .ConfigureAwait(false);
         }
 
-        // The message is parsed or rewritten next.
+        // Parsing or rewriting a large message takes time, so wait for a turn from the fair scheduler first.
         await Account.StartJob().TurnAsync();
         _received = staysEncoded ? EncodedKeys.HeaderOf(message.AsSpan(start)) : message;
         if (staysEncoded)
@@ -116,14 +122,14 @@ internal sealed class ResponseMemory : IDisposable
     }
 
     /// <summary>
-    /// Returns the bytes that the client must get in place of the received message, once. That message then has at most a header.
-    /// Null if it is complete.
+    /// Returns the encoded bytes that the client must get in place of the message that gRPC has parsed, which then has at most a
+    /// header. Returns null if that message is complete, and on any further call.
     /// </summary>
     public IBody? TakeEncoded() => Interlocked.Exchange(ref _encoded, null);
 
     /// <summary>
-    /// Ends a read whose response has broken off. No status can follow a part of a message, and REFUSED_STREAM is the only reset
-    /// that gRPC takes for UNAVAILABLE.
+    /// Makes the client retry a read whose relayed response has broken off. A gRPC status cannot follow an incomplete message, so
+    /// the stream is reset, with REFUSED_STREAM, the only HTTP/2 error that gRPC clients report as UNAVAILABLE.
     /// </summary>
     public void AskForRetry()
     {
@@ -137,8 +143,9 @@ internal sealed class ResponseMemory : IDisposable
     public byte[]? TakeReceived() => Interlocked.Exchange(ref _received, null);
 
     /// <summary>
-    /// Counts what the member can send while the proxy does not read, until the result is disposed. It leaves room for the events
-    /// that are being sent. Without room, a watch is evicted, which its client does not notice.
+    /// Reserves memory for what the member can send while the proxy is not reading, until the result is disposed. It leaves room
+    /// in the budget for the events that are being sent to clients. If there is no room, the watch at the member is cancelled. It
+    /// is reopened later, so its client does not notice.
     /// </summary>
     public Reservation HoldWindow()
     {
@@ -159,7 +166,7 @@ internal sealed class ResponseMemory : IDisposable
             return;
         }
 
-        // The admission of a call covers its window.
+        // A watch must reserve its window while it waits. An ordinary call has already done so when it was admitted.
         using Reservation? window = _call is null ? HoldWindow() : null;
         do
         {
@@ -189,12 +196,18 @@ internal sealed class ResponseMemory : IDisposable
         _ending.Dispose();
     }
 
-    /// <summary>Reserves bytes if that evicts nobody, and leaves room for responses that are relayed.</summary>
+    /// <summary>
+    /// Reserves bytes only if a quarter of the budget stays free, so that no other call is evicted, and responses that are
+    /// relayed still have room.
+    /// </summary>
     private bool TryReserveFree(long bytes) =>
         Account.Budget.Used - WideWindow + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * 3
         && _reservation.TryAdd(bytes);
 
-    /// <summary>Sends all but the last piece, so that the client has no complete response before the member's status.</summary>
+    /// <summary>
+    /// Relays a response to the client piece by piece. It holds back the last piece, so that the client does not have a complete
+    /// response before the member's final status is known.
+    /// </summary>
     private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
     {
         await ReserveAsync(Math.Clamp(size, Window, StreamWindows.Grown), cancellation).ConfigureAwait(false);
@@ -233,7 +246,7 @@ internal sealed class ResponseMemory : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The call has ended.
+            // The call ended before the eviction ran, so there is nothing to cancel.
         }
     }
 }

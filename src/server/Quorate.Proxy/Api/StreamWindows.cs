@@ -19,11 +19,17 @@ internal static class StreamWindows
 
     private const string Settings = "System.Net.Http.HttpConnectionSettings, System.Net.Http";
 
-    /// <summary>Must be called before the process makes an HTTP/2 call. .NET's own limit is 16 MiB for each stream.</summary>
+    /// <summary>
+    /// Limits how far .NET grows the window of any HTTP/2 stream, which by default is 16 MiB. It must be called before the
+    /// process makes its first HTTP/2 call.
+    /// </summary>
     public static void LimitGrowth() => Environment.SetEnvironmentVariable(
         "DOTNET_SYSTEM_NET_HTTP_SOCKETSHTTPHANDLER_FLOWCONTROL_MAXSTREAMWINDOWSIZE", $"{Grown}");
 
-    /// <summary>Sets the initial window. The public property refuses one above the process-wide limit of growth.</summary>
+    /// <summary>
+    /// Sets the initial window of a handler's streams. It writes a private field, because the public property refuses a value
+    /// above the process-wide limit that <c>LimitGrowth</c> sets.
+    /// </summary>
     public static SocketsHttpHandler WithWindow(this SocketsHttpHandler handler, int window)
     {
         try

@@ -85,7 +85,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     {
         Metadata headers = HeadersOf(context);
 
-        // Observers of an election wait for ever, and get small responses.
+        // A stream that observes an election can last forever and gets only small responses, so it reserves no memory in advance.
         bool isLarge = typeof(T) != typeof(LeaderResponse);
         if (isLarge && context is GrpcCall grpc)
         {
@@ -126,12 +126,16 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
     }
 
-    /// <summary>Returns the account that a call is charged to. The proxy cannot verify tokens, so users have none.</summary>
+    /// <summary>
+    /// Returns the account that a call is charged to. Unlike a member, the proxy cannot verify tokens, so it has no accounts for
+    /// users.
+    /// </summary>
     public Account AccountOf(ServerCallContext context) => (context as ClientCall)?.Account ?? accounts.Create();
 
     /// <summary>
-    /// Reads a stream. If its member has no leader, a stream that has delivered nothing moves to the next member. Any other
-    /// fails, because it would repeat responses, but the client's next attempt avoids that member.
+    /// Reads the responses of a streaming call. If the member has no leader and nothing was delivered yet, the call moves to the
+    /// next member. After the first response it fails instead, because a new call would repeat responses. The member is then
+    /// marked as degraded, so that the client's next attempt goes elsewhere.
     /// </summary>
     private static async IAsyncEnumerable<T> ReadAllAsync<T>(EtcdClient members,
         Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, [EnumeratorCancellation] CancellationToken cancellation)

@@ -5,9 +5,10 @@ using Quorate.Protocol;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// Connections with wide stream windows, for large responses from distant members. .NET sets windows only per connection. A call
-/// may use them if the budget can spare its whole window, so slow clients cost no uncounted memory. Other calls do not wait, but
-/// use the ordinary connections. It is thread-safe.
+/// A separate set of connections to the members, with wide HTTP/2 stream windows, which speed up large responses from distant
+/// members. It is separate because .NET sets the window size only for a whole connection. A call may use these connections only
+/// if the budget can spare its whole window, so a slow client costs no uncounted memory. Other calls do not wait, but use the
+/// ordinary connections. It is thread-safe.
 /// </summary>
 internal sealed class WideLane(EtcdClient client, Account account)
 {
@@ -20,7 +21,7 @@ internal sealed class WideLane(EtcdClient client, Account account)
     /// <summary>Reserves a window until the result is disposed; null if the request needs none, or there is no room.</summary>
     public IDisposable? TryEnter(object? request) => TryReserve(AllowanceFor(request));
 
-    /// <summary>The same for a snapshot or a streamed list.</summary>
+    /// <summary>Like <c>TryEnter</c>, for a snapshot or a streamed range.</summary>
     public IDisposable? TryEnterStream() => TryReserve(ListAllowance);
 
     private Place? TryReserve(long allowance)
@@ -31,7 +32,8 @@ internal sealed class WideLane(EtcdClient client, Account account)
             return null;
         }
 
-        // It is not evicted by itself: it ends with its call, whose response is.
+        // The window needs no eviction of its own. The budget can evict the call's response, which ends the call and so frees the
+        // window.
         Reservation window = account.Reserve(evict: null);
         var place = new Place(this, window);
         if (Interlocked.Increment(ref _calls) <= allowance / StreamWindows.Wide && window.TryAdd(StreamWindows.Wide))
@@ -43,7 +45,10 @@ internal sealed class WideLane(EtcdClient client, Account account)
         return null;
     }
 
-    /// <summary>Returns the bytes that all windows may take with this one. Reads of single keys leave room for lists.</summary>
+    /// <summary>
+    /// Returns how many bytes all wide windows together may take if this request is to get one. Reads of single keys get a lower
+    /// allowance, so that they leave room for reads of ranges.
+    /// </summary>
     private long AllowanceFor(object? request) => request switch
     {
         RangeRequest { CountOnly: true } => 0,

@@ -87,7 +87,10 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
         }
     }
 
-    /// <summary>.NET reports it as an <see cref="OutOfMemoryException"/> if epoll cannot watch another socket.</summary>
+    /// <summary>
+    /// Whether an error comes from a socket. That includes <see cref="OutOfMemoryException"/>, which .NET throws if epoll cannot
+    /// watch another socket.
+    /// </summary>
     private static bool IsSocketFailure(Exception error) => error is SocketException or TimeoutException or OutOfMemoryException;
 
     /// <summary>

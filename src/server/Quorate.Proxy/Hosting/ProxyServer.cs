@@ -34,7 +34,8 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly EtcdClient _client;
 
     /// <summary>
-    /// Renewals have connections of their own, so that they never wait behind the calls and lists of other clients.
+    /// The client for lease renewals. It has its own connections, so that renewals never wait behind large responses to other
+    /// calls.
     /// </summary>
     private readonly EtcdClient _renewing;
     private readonly EtcdClient _wide;
@@ -52,10 +53,11 @@ internal sealed class ProxyServer : IAsyncDisposable
         _renewing = members.CreateClient(StreamWindows.Narrow);
         _wide = members.CreateClient(StreamWindows.Wide);
 
-        // What the proxy may send, it must be able to receive. If that has no limit, the budget is the limit.
+        // The proxy must accept any request that it may forward to a member. If --max-send-bytes sets no limit, the memory budget
+        // is the effective one.
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
 
-        // The proxy has no keys and no log, so its budget is half of the heap instead of a third.
+        // Unlike a member, the proxy holds no keys and no Raft log, so calls may use half of the heap instead of a third.
         _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)))
         {
             Supervisor = Supervisor.ForProcess(log),

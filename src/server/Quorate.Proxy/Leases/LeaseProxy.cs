@@ -24,7 +24,10 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
 
     private readonly RequestPipeline _pipeline = new();
 
-    /// <summary>A member ends the streams that require a leader, so only clients that require one may share those.</summary>
+    /// <summary>
+    /// The shared streams to members. Clients that require a leader have separate ones, because a member ends such a stream when
+    /// it loses its leader, which must not affect the other clients.
+    /// </summary>
     private readonly ConcurrentDictionary<(string Caller, bool RequiresLeader, long Stream), Renewals> _renewals = [];
 
     public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>

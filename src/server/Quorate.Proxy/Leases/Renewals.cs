@@ -20,22 +20,30 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
     private static readonly TimeSpan s_idleTime = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>How long failures are repeated at least. A member may refuse many streams of a new connection.</summary>
+    /// <summary>
+    /// The minimum time for which a failed renewal is retried. Counting attempts is not enough, because a member may refuse many
+    /// streams of a new connection in quick succession.
+    /// </summary>
     private static readonly TimeSpan s_retryTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly SemaphoreSlim _writing = new(1, 1);
 
-    /// <summary>The one request of each lease that has no response yet.</summary>
+    /// <summary>
+    /// The renewals that await a response. There is at most one for each lease, so the lease id identifies a response.
+    /// </summary>
     private readonly Dictionary<long, TaskCompletionSource<LeaseKeepAliveResponse>> _waiting = [];
     private AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? _stream;
     private Endpoint? _endpoint;
     private long _answeredAt;
 
-    /// <summary>
-    /// Renews a lease. A request that is already under way proves nothing, because the lease may have been revoked since. So all
-    /// renewals that arrive meanwhile share the next one, and many clients of one lease cannot flood the stream.
-    /// </summary>
+    /// <summary>Renews a lease.</summary>
+    /// <remarks>
+    /// A client counts the time to live from when it sent its request. So it may only get the response to a renewal that the
+    /// proxy sent after that request arrived. An earlier renewal would promise time that the lease does not have, or confirm a
+    /// lease that was revoked since. A caller that finds a renewal in flight therefore waits for it to finish, and then shares
+    /// the next one with all others that have waited. This also keeps many clients of one lease from flooding the stream.
+    /// </remarks>
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
     {
@@ -119,7 +127,8 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         {
             lock (_lock)
             {
-                // A renewal that has failed with its stream must stay off the next, or a later one would get its response.
+                // This renewal has already failed together with its stream. Do not send it on the next stream: its response would
+                // be taken for that of a later renewal of the same lease.
                 if (_waiting.GetValueOrDefault(id) != answer)
                 {
                     return;
@@ -177,7 +186,8 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         }
         catch (RpcException error)
         {
-            // Clients retry by the code, and some members report an outage as UNKNOWN.
+            // Clients decide by the status code whether to retry, and some members report an outage as UNKNOWN, so change that to
+            // UNAVAILABLE.
             StatusCode code = error.Is(ErrorTraits.Outage) ? StatusCode.Unavailable : error.StatusCode;
             Fail(stream, new RpcException(new Status(code, error.Status.Detail)));
         }

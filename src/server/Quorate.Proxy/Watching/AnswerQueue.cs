@@ -5,8 +5,9 @@ using Quorate.Protocol;
 namespace Quorate.Proxy.Watching;
 
 /// <summary>
-/// The queue of watch responses for one client, in order. Its memory counts in the budget. Beyond one response of any size, it
-/// takes only memory that the budget can spare. It is thread-safe.
+/// The queue of watch responses for one client, in order. Its memory counts in the budget. An empty queue accepts one response
+/// even above its capacity. Further ones are accepted only within the capacity, and while the budget has memory to spare. It is
+/// thread-safe.
 /// </summary>
 /// <param name="capacity">The maximum size of the queued responses in bytes.</param>
 /// <param name="evict">Ends the stream, because the budget has taken the memory back.</param>
@@ -20,7 +21,9 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     private readonly Channel<(WatchResponse Response, bool MaySplit, long Size)> _answers =
         Channel.CreateUnbounded<(WatchResponse, bool, long)>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>Only one at a time waits for room, so that a sent response does not wake thousands.</summary>
+    /// <summary>
+    /// Lets only one caller at a time wait for room, so that sending one response does not wake thousands of watchers.
+    /// </summary>
     private readonly SemaphoreSlim _line = new(1, 1);
     private TaskCompletionSource? _room;
     private long _waiting;
@@ -85,7 +88,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
                 .ConfigureAwait(false);
         }
 
-        // A function of its own, so that nothing refers to a sent response while the stream is idle.
+        // This is a separate function so that no local variable keeps a sent response in memory while the stream is idle.
         async Task SendAsync((WatchResponse Response, bool MaySplit, long Size) next)
         {
             await pace.StepAsync(next.Size / Overhead);

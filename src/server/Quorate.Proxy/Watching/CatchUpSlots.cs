@@ -1,12 +1,15 @@
 namespace Quorate.Proxy.Watching;
 
 /// <summary>
-/// Paces the streams that watchers open at a member until they can share one. After a restart, all watchers would otherwise need
-/// their 25 KiB at once. It is thread-safe.
+/// Limits how many watchers at a time have a stream of their own to a member, which each needs until it can join a shared watch.
+/// After a restart of the proxy, all watchers would otherwise need their 25 KiB at once. It is thread-safe.
 /// </summary>
 internal sealed class CatchUpSlots(int count, TimeProvider time)
 {
-    /// <summary>A slow client may keep its own stream forever. It must not block others.</summary>
+    /// <summary>
+    /// How long a watcher keeps its slot after the member's first response. The watcher of a slow client may never catch up, and
+    /// must not block the others for that long.
+    /// </summary>
     public static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(3);
 
     private readonly SemaphoreSlim _free = new(count);
@@ -26,7 +29,10 @@ internal sealed class CatchUpSlots(int count, TimeProvider time)
         private ITimer? _expiry;
         private bool _isReleased;
 
-        /// <summary>Starts <see cref="MaxHold"/>. While the member is silent, more streams would help nobody.</summary>
+        /// <summary>
+        /// Starts the timer that frees the slot after <see cref="MaxHold"/>. It does not run before the first response, because
+        /// while the member is silent, opening more streams to it would help nobody.
+        /// </summary>
         public void NoteResponse() => _expiry ??= time.CreateTimer(_ => Dispose(), null, MaxHold, Timeout.InfiniteTimeSpan);
 
         public void Dispose()

@@ -12,7 +12,8 @@ namespace Quorate.Proxy.Watching;
 
 /// <summary>
 /// The watch stream of one client, with its watchers. All responses go through one queue, so they stay in order. Watches are
-/// opened concurrently, but answered in the order of their requests: a confirmation names no key, so clients pair it by order.
+/// opened concurrently, but confirmed in the order of their requests, because a confirmation names no key, and clients match it
+/// to a request by that order.
 /// </summary>
 internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Metadata headers, string caller, Account account)
     : IDisposable
@@ -20,10 +21,13 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     /// <summary>The maximum size of the responses that wait for a slow client, in bytes.</summary>
     private const long QueueBytes = 4 * 1024 * 1024;
 
-    /// <summary>The number of requests without a queued answer at which the stream takes no more.</summary>
+    /// <summary>The stream stops reading requests while this many of them have no answer in the queue yet.</summary>
     private const int MaxUnanswered = 32;
 
-    /// <summary>Only the loop that reads the requests changes the watchers, so it reads them without the lock.</summary>
+    /// <summary>
+    /// The watchers by id. Only the loop that reads the client's requests changes this dictionary, so that loop may read it
+    /// without the lock.
+    /// </summary>
     private readonly Dictionary<long, Watcher> _watchers = [];
     private readonly ConcurrentQueue<Watcher> _ended = [];
     private readonly CancellationTokenSource _oldToken = new();
@@ -36,8 +40,8 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     public AnswerQueue Answers => field ??= new AnswerQueue(QueueBytes, account, () => _evicted.TrySetResult());
 
     /// <summary>
-    /// Guards the set of watchers, and the revisions of those that share a watch. So no event is queued between the choice of a
-    /// progress notice and its queueing.
+    /// Guards the set of watchers, and the revisions of those that share a watch. A progress notice is chosen and queued under
+    /// this lock, so no event can be queued in between and make its revision outdated.
     /// </summary>
     public Lock Delivery { get; } = new();
 
@@ -69,11 +73,11 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             await (await Task.WhenAny(writing, _evicted.Task).ConfigureAwait(false)).ConfigureAwait(false);
             if (Answers.IsSending)
             {
-                // No status can follow a part of a response.
+                // A gRPC status cannot follow a response that is only partly sent, so reset the stream instead.
                 resumable?.BreakOff();
             }
 
-            // After this code clients resume their watches.
+            // The budget has evicted the queue. Use UNAVAILABLE, because clients resume their watches after that code.
             throw new RpcException(new Status(StatusCode.Unavailable, MemoryBudget.ShortageText));
         }
         catch (Exception error) when (error is OperationCanceledException or IOException)
@@ -185,7 +189,8 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
 
     private async Task CancelAsync(Watcher watcher, CancellationToken cancellation)
     {
-        // Without its answer, the client would take the next watch's confirmation for this one's.
+        // Wait until the watcher's confirmation or refusal is queued. Clients match confirmations to requests by order, so if
+        // this one were missing, the client would take the next watch's confirmation for it.
         await watcher.Answered.WaitAsync(cancellation).ConfigureAwait(false);
         ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
         if (watcher.IsCreated)
@@ -285,7 +290,8 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
             return;
         }
 
-        // The client applies the answer to all its watchers, also to those that it has created since the request.
+        // The client applies the notice to all its watchers, including those that it has created since the request. So check the
+        // current set of watchers, not the one that was passed in.
         lock (Delivery)
         {
             if (_watchers.Count > 0 && _watchers.Values.All(watcher => watcher.Joined is not null))
@@ -296,9 +302,10 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
     }
 
     /// <summary>
-    /// Clients resume after the revision of a notice. To skip no event and repeat none, it must lie between
-    /// <see cref="Watcher.Reported"/> and <see cref="Watcher.Reached"/> of each watcher that it applies to. Shared watches
-    /// advance independently, so during steady writes no revision may ever suit all. Each watcher then gets its own notice.
+    /// Queues a progress notice for the whole stream, or else one for each watcher. A client resumes its watches after the
+    /// revision of a notice. If that revision were above a watcher's <see cref="Watcher.Reached"/>, the client could skip events;
+    /// if it were below its <see cref="Watcher.Reported"/>, it would get events twice. Shared watches advance independently, so
+    /// during steady writes there may never be one revision that suits all watchers.
     /// </summary>
     private void QueueProgress(ResponseHeader header)
     {

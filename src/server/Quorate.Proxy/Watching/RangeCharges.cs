@@ -4,11 +4,15 @@ using Quorate.Fairness;
 namespace Quorate.Proxy.Watching;
 
 /// <summary>
-/// Charges for the stream to a member that each watched range needs, once for all watchers that can share it. It is thread-safe.
+/// Charges the memory budget for the stream to a member that each watched range needs. It does so once for all the watchers that
+/// can share that stream. It is thread-safe.
 /// </summary>
 internal sealed class RangeCharges
 {
-    /// <summary>In bytes. The stream takes about 25 KiB, but makes little of the garbage that the budget allows for.</summary>
+    /// <summary>
+    /// The charge for one stream, in bytes. A stream really takes about 25 KiB. It is charged less because the budget leaves room
+    /// for garbage on top of each charge, and a stream produces little of that.
+    /// </summary>
     public const int Size = 11 * 1024;
 
     private readonly Lock _lock = new();
@@ -21,7 +25,8 @@ internal sealed class RangeCharges
         {
             if (!_ranges.TryGetValue(key, out (Reservation Memory, int Watchers) range))
             {
-                // Responses leave the headroom of streams free, and they must still fit.
+                // Leave twice the usual headroom. Responses also leave that headroom free, so with only the usual one, ranges
+                // could fill the budget until no response fits.
                 range.Memory = account.Reserve(evict: null);
                 if (!range.Memory.TryAdd(Size, 2 * account.Budget.StreamHeadroom))
                 {

@@ -10,11 +10,21 @@ namespace Quorate.Proxy.Watching;
 /// <summary>
 /// A watch at a member whose events go to several watchers of the same range. It ends when the last watcher leaves.
 /// </summary>
+/// <remarks>
+/// Every watcher in the set has already queued all events up to <c>_delivered</c>, so the responses that follow are all that it
+/// needs. <c>TryAdd</c> checks this under the lock that <c>Deliver</c> holds, so no response can pass between the check and the
+/// addition. A watcher that is ahead filters out the revisions that it already has. A watcher whose queue is full is removed
+/// instead of being skipped, and catches up on a watch of its own. So no watcher misses an event or gets one twice, and a slow
+/// client delays no other.
+/// </remarks>
 internal sealed class SharedWatch
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a progress request waits for the one in flight, which the member may have dropped.</summary>
+    /// <summary>
+    /// How long a progress request waits for the response to an earlier one. The wait is limited because the member may have
+    /// ignored that request.
+    /// </summary>
     private static readonly TimeSpan s_mergeTime = TimeSpan.FromMilliseconds(100);
 
     private readonly Lock _lock = new();
@@ -45,8 +55,8 @@ internal sealed class SharedWatch
     }
 
     /// <summary>
-    /// Opens the watch at the member, unless that is done. A watcher calls it after it has closed its own watch, because the
-    /// user's limit may leave no room for both.
+    /// Opens the watch at the member, unless it is open already. A watcher calls this only after it has closed its own watch,
+    /// because the user's limit on watchers may leave no room for both.
     /// </summary>
     public void Start()
     {
@@ -98,8 +108,9 @@ internal sealed class SharedWatch
     }
 
     /// <summary>
-    /// Asks the member up to which revision all events were delivered. Returns null if it does not answer in time. Callers that
-    /// find a request in flight share the next one, because its response may be too old for them.
+    /// Asks the member up to which revision all events were delivered. Returns null if it does not answer in time. A caller that
+    /// finds a request in flight does not use its response, which may be older than the caller's question. It waits, and shares
+    /// the next request with the others that have waited.
     /// </summary>
     public async Task<ResponseHeader?> ProgressAsync(CancellationToken cancellation)
     {
@@ -123,7 +134,8 @@ internal sealed class SharedWatch
                 await ((Task)progress).WaitAsync(Endpoint.Patience, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-                // The client cannot see whether this member hangs, and HTTP/2's pings would take twice as long to find out.
+                // If the member has been silent, check its health now. The proxy's client cannot see that the member hangs, and
+                // HTTP/2's pings would take twice as long to find out.
                 _reader.Endpoint?.CheckIfQuiet();
             }
 

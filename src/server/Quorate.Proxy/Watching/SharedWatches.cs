@@ -17,7 +17,9 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
 
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
-    /// <summary>Returns what all watchers have in common that can share a watch.</summary>
+    /// <summary>
+    /// Returns the key under which watchers can share a watch: the user, and the parts of the request that must be equal.
+    /// </summary>
     public static (string, ByteString) KeyOf(string caller, WatchCreateRequest request) =>
         (caller, Comparable(request).ToByteString());
 

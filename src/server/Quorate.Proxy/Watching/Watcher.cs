@@ -30,7 +30,10 @@ internal sealed class Watcher
     private CatchUpSlots.Slot? _slot;
 
     /// <param name="turn">Completes when all earlier watchers of the stream are <see cref="Answered"/>.</param>
-    /// <param name="slot">For its first watch. The stream takes these in order, so that none is held waiting for a turn.</param>
+    /// <param name="slot">
+    /// The slot for this watcher's first own watch. The stream takes the slots in the order of the requests. Otherwise later
+    /// watchers could hold all slots while they wait for the confirmation of an earlier one that has none.
+    /// </param>
     public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
@@ -60,7 +63,9 @@ internal sealed class Watcher
     /// </summary>
     public long Next { get; private set; }
 
-    /// <summary>The revision up to which a member has vouched that all events of this watcher are queued.</summary>
+    /// <summary>
+    /// The revision up to which all events of this watcher are known to be in the client's queue, from the responses of members.
+    /// </summary>
     public long Reached { get; private set; }
 
     /// <summary>
@@ -149,7 +154,7 @@ internal sealed class Watcher
     {
         while (true)
         {
-            // There is no point in asking the member for events while the client takes none.
+            // Wait until the client has taken a response. Fetching more events is pointless while its queue does not move.
             if (IsCreated && _stream.Answers.NextSending() is { } sending)
             {
                 await sending.WaitAsync(_ending.Token).ConfigureAwait(false);
@@ -165,7 +170,8 @@ internal sealed class Watcher
                 }
                 catch (OperationCanceledException) when (memory.WasEvicted)
                 {
-                    // The next watch begins with the events that were dropped.
+                    // The budget has cancelled the watch at the member. Nothing is lost, because the next one starts at the first
+                    // revision that was not queued.
                 }
             }
 
@@ -208,7 +214,8 @@ internal sealed class Watcher
                     asking = AskAsync(reader, caughtUp.Token);
                     if (request.StartRevision > response.Header.Revision + 1)
                     {
-                        // It starts in the future, so nobody should wait for it to catch up.
+                        // The watch starts at a future revision and may get no response for a long time, so free its slot for
+                        // others.
                         slot.Dispose();
                     }
 
@@ -231,7 +238,8 @@ internal sealed class Watcher
                     Advance(response, own);
                 }
 
-                // A shared watch does not wait for a slow client. It would drop the watcher again after a few responses.
+                // A watcher that has fallen behind may join again only when it has reached the member's current revision. A
+                // shared watch does not wait for a slow client, and would otherwise drop it again after a few responses.
                 bool mayJoin = !_hasFallenBehind || Next > response.Header.Revision;
                 if (mayJoin && _shared.TryJoin(this, _stream, _request) is { } joined)
                 {
@@ -247,13 +255,17 @@ internal sealed class Watcher
         }
     }
 
-    /// <summary>Queues the last response. A client that already has the watch would ignore a refusal, which has no id.</summary>
+    /// <summary>
+    /// Queues the watcher's last response: a refusal if it was never confirmed, and otherwise a cancellation with its id. A
+    /// refusal has no id, so a client that already has the watch would ignore it.
+    /// </summary>
     private async Task SendEndAsync(WatchResponse end)
     {
         await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
         (end.Created, end.WatchId) = IsCreated ? (false, Id) : (true, Refused);
 
-        // As at a member, a compacted watcher keeps its id until the client cancels it (spec 02 §7.4). Clients cancel no other.
+        // As at a member, a watcher that was cancelled by a compaction keeps its id until the client cancels it too (spec 02
+        // §7.4). Clients do not cancel a watcher that ended for any other reason, so the stream must remove those.
         if (!IsCreated || end.CompactRevision == 0)
         {
             _stream.NoteEnd(this);
@@ -262,7 +274,10 @@ internal sealed class Watcher
         await _stream.Answers.AddAsync(end, maySplit: false, _ending.Token).ConfigureAwait(false);
     }
 
-    /// <summary>Tells the client that the watch exists, unless an earlier watch at a member has done that.</summary>
+    /// <summary>
+    /// Sends the client the confirmation of its watch. Only the first watch at a member leads to one; the client does not learn
+    /// of those that are opened later to catch up.
+    /// </summary>
     private async Task ConfirmAsync(WatchResponse response)
     {
         if (!IsCreated)
@@ -320,7 +335,7 @@ internal sealed class Watcher
             : new WatchResponse { Header = response.Header, WatchId = Id, Events = { events } };
     }
 
-    /// <param name="queued">What the client gets of the response; null for nothing.</param>
+    /// <param name="queued">The part of the response that was queued for the client; null if none was.</param>
     private void Advance(WatchResponse response, WatchResponse? queued)
     {
         _header = response.Header;

@@ -132,7 +132,8 @@ public sealed class EtcdApi
 
         if (!IsProbe(path))
         {
-            // Metrics and the console's data take far longer than a small call.
+            // Metrics and the console's data take far longer than a small call, so they wait for a turn from the fair scheduler.
+            // Health probes never wait.
             await _context.AccountFinder.ChargesOf(context).Account.StartJob().TurnAsync();
             context.RequestAborted.ThrowIfCancellationRequested();
         }

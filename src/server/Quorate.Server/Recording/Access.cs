@@ -21,7 +21,7 @@ internal readonly record struct Access(Action Action, ByteString Key, ByteString
 
     public bool IsTruncated => Key.Length > MaxKey || End.Length > MaxKey;
 
-    /// <summary>What all keys of the range begin with.</summary>
+    /// <summary>The longest prefix that all keys of the range have in common.</summary>
     public ReadOnlySpan<byte> Scope => ScopeOf(Key.Span, End.Span);
 
     /// <inheritdoc cref="Scope"/>
@@ -37,7 +37,10 @@ internal readonly record struct Access(Action Action, ByteString Key, ByteString
         return key[..(endsPrefix ? common + 1 : common)];
     }
 
-    /// <summary>Keeps one byte more than the maximum, by which <see cref="IsTruncated"/> knows.</summary>
+    /// <summary>
+    /// Shortens keys that are too long. It keeps one byte more than the maximum, which is how <see cref="IsTruncated"/>
+    /// recognises them.
+    /// </summary>
     public Access Truncate() => IsTruncated ? this with { Key = Truncate(Key), End = Truncate(End) } : this;
 
     /// <summary>Whether both have a key in common. Of two truncated accesses, it says whether they may have one.</summary>

@@ -8,12 +8,13 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// Collects lines of the audit log. They are printable ASCII, whatever keys and names they have. A JSON writer would check each
-/// fixed part anew, which is most of the cost; so only the escaping is left to the library.
+/// Formats lines of the audit log. They are printable ASCII, whatever keys and names they contain. The JSON is assembled by hand,
+/// because a JSON writer would validate the constant parts of every line again, which is most of its cost. Only the escaping is
+/// left to the library.
 /// </summary>
 internal sealed class AuditLines(string member)
 {
-    /// <summary>In bytes.</summary>
+    /// <summary>The maximum length of a formatted number or time, in bytes.</summary>
     private const int MaxFormatted = 40;
 
     private static readonly SearchValues<byte> s_plain =

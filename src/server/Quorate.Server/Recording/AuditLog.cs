@@ -33,7 +33,7 @@ internal sealed class AuditLog : IAsyncDisposable
     private long _lost;
     private bool _isClosing;
 
-    // What no line reports yet. Only the writing thread uses these.
+    // What has happened but is not yet reported by a line in the audit log. Only the writing thread uses these fields.
     private long _unreportedLosses;
     private bool _isStartReported;
 
@@ -58,7 +58,8 @@ internal sealed class AuditLog : IAsyncDisposable
     {
         lock (_lock)
         {
-            // The weight stays above the maximum until the queue is taken, so all dropped records follow all queued ones.
+            // A dropped record is added to the weight too, so every later one is dropped until the writer takes the queue. The
+            // dropped records therefore all follow the queued ones, and one line after those can report the gap.
             if ((_weight += weight) <= MaxWeight)
             {
                 _queue.Add(new Entry(call, leaseKeys));

@@ -6,7 +6,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// Where a member's records go: the load, the recent calls and the audit log. It never waits for I/O, and is thread-safe.
+/// Passes the record of each call to the load statistics, the list of recent calls and the audit log. It never waits for I/O, and
+/// is thread-safe.
 /// </summary>
 internal sealed class CallRecorder
 {
@@ -30,7 +31,10 @@ internal sealed class CallRecorder
 
     public RecentCalls Recent { get; }
 
-    /// <summary>Keeps a record if it is of any kind, and writes it to the audit log unless it was only slow.</summary>
+    /// <summary>
+    /// Keeps a record unless its <c>Kinds</c> are empty. It also writes it to the audit log, unless the only thing notable about
+    /// the call is that it was slow.
+    /// </summary>
     /// <param name="result">The result of the call, if it has one.</param>
     public void Keep(FinishedCall call, object? result = null)
     {
@@ -72,7 +76,8 @@ internal sealed class CallRecorder
         });
 
     /// <summary>
-    /// Returns the keys that a revocation will delete if it takes effect after its call has failed; none if the caller may not.
+    /// Returns the keys that the revocation of a lease will delete if it still takes effect after its call has failed. Returns
+    /// none if the caller lacks the permission to delete them.
     /// </summary>
     public Access[] KeysOfLease(Caller caller, long lease)
     {
@@ -110,7 +115,8 @@ internal sealed class CallRecorder
         Recent.Add(call, weight);
         if (leaseKeys?.Count > Accesses.MaxListed)
         {
-            // The keys are in memory already. Only a few such lists may wait, but none is too long.
+            // The list of keys is in memory already, so queueing it only keeps it alive longer. Its weight is capped at a quarter
+            // of the queue, so that a list of any length fits, but only a few huge ones at a time.
             long bytes = leaseKeys.Sum(key => 32L + key.Length);
             _audit?.Add(call, (int)Math.Min(bytes, AuditLog.MaxWeight / 4), leaseKeys);
         }

@@ -5,13 +5,13 @@ using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// The latest records of one kind. When they outgrow their memory, it frees a quarter of it at once, which costs far less per
-/// call than to keep an index. It is not thread-safe.
+/// The latest records of one kind. When they exceed their memory by a third, the oldest are discarded in one go, which costs far
+/// less per call than maintaining an index would. It is not thread-safe.
 /// </summary>
-/// <param name="weight">The memory that records may keep after that, in bytes.</param>
+/// <param name="weight">The memory that the records may still use after the oldest were discarded, in bytes.</param>
 /// <param name="collapses">
-/// Whether to collapse old records before any is discarded: of calls that repeat each other, only the last stays, with their
-/// number. So heartbeats displace nothing but themselves.
+/// Whether to merge old records before any is discarded: of calls that repeat each other, only the last is kept, with their
+/// number. So a frequent heartbeat displaces only its own records.
 /// </param>
 internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
 {
@@ -51,11 +51,17 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
         _entries.RemoveRange(0, first);
     }
 
-    /// <summary>Moves the last entry of each signature toward the end.</summary>
-    /// <returns>The number of places before them, and the weight of the other entries.</returns>
+    /// <summary>
+    /// Keeps only the last entry of each signature, adds the others to its repeat count, and packs the kept entries at the end of
+    /// the span.
+    /// </summary>
+    /// <returns>
+    /// The number of unused places at the start of the span, and the weight of the entries that were merged away.
+    /// </returns>
     public static (int Unused, long Freed) Collapse(Span<Entry> entries)
     {
-        // A hash table with linear probing. It has each kept entry's distance from the end.
+        // A hash table of signatures, with linear probing. Each slot holds the distance of a kept entry from the end of the span,
+        // or 0 if it is free.
         int[] places = ArrayPool<int>.Shared.Rent(4 * entries.Length);
         Array.Clear(places);
         long freed = 0;
@@ -87,6 +93,9 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
         return (entries.Length - kept, freed);
     }
 
-    /// <summary>Has what is needed to collapse or discard a record, which by then has left the processor's cache.</summary>
+    /// <summary>
+    /// A record with a copy of its signature and weight. Merging and discarding then need not read the record itself, which by
+    /// that time has left the processor's cache.
+    /// </summary>
     internal record struct Entry(FinishedCall Call, long Number, ulong Signature, int Weight, long Repeats = 0);
 }

@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// A 64-bit hash that differs between processes. Among the few thousand entries of a table, it can stand for the data itself,
-/// which the 32 bits of <see cref="HashCode"/> cannot.
+/// A 64-bit hash with a random seed for each process. Among the few thousand entries of a table, collisions are so unlikely that
+/// equal hashes can be taken for equal data, which is not true of the 32 bits of <see cref="HashCode"/>.
 /// </summary>
 internal sealed class Fingerprint : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
 {

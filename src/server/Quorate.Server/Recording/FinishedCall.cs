@@ -15,12 +15,17 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
     /// <summary>Whether the call has changed something, or has tried to.</summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether it is a transaction that has gone through the log, where its comparisons chose no change.</summary>
+    /// <summary>
+    /// Whether the call was a transaction that went through the Raft log, but whose comparisons failed and so selected a branch
+    /// without writes.
+    /// </summary>
     public bool IsConflict { get; init; }
 
     public DateTime Time { get; set; }
 
-    /// <summary>The system's timestamp at its end, which saves reading that clock again; 0 if it is not known.</summary>
+    /// <summary>
+    /// The <c>Stopwatch</c> timestamp at which the call ended, which saves reading that clock again; 0 if it is not known.
+    /// </summary>
     public long Ended { get; init; }
 
     public int OmittedKeys { get; init; }
@@ -56,7 +61,9 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
         return bytes;
     }
 
-    /// <summary>Returns what repetitions of the call have in common, on whichever connection they arrive.</summary>
+    /// <summary>
+    /// Returns a hash that is equal for repetitions of the same call by the same caller, on whichever connection they arrive.
+    /// </summary>
     public ulong Signature()
     {
         ulong hash = Fingerprint.Of(Subject, Fingerprint.Of(Method, Fingerprint.Of(Caller.Name, (ulong)Outcome)));

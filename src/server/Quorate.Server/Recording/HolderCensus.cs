@@ -10,11 +10,15 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Counts, for one report, what each caller holds at this member now.</summary>
+/// <summary>
+/// Counts, for one report, the connections, streams, calls, watchers and leases that each caller currently has at this member.
+/// </summary>
 /// <param name="reader">The user who may see only what it holds itself; null for all.</param>
 internal sealed class HolderCensus(string? reader)
 {
-    /// <summary>The number of calls, and of holders by each figure, that a report lists.</summary>
+    /// <summary>
+    /// A report lists at most this many running calls, and for each kind of resource this many of the callers that hold the most.
+    /// </summary>
     public const int MaxListed = 200;
 
     private static readonly Func<Holder, long>[] s_figures =

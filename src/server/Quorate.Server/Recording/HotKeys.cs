@@ -1,20 +1,25 @@
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// Finds the keys with the most calls, in fixed memory. A key belongs to a set of four places. Each call is a vote for its own
-/// key or, if that has no place, against the weakest of the set. A sum begins when its key gets a place, so it is never too high.
-/// It is not thread-safe.
+/// Finds the keys with the most calls, in fixed memory. The table works like a set-associative cache: a key's hash selects a set
+/// of four slots. A call adds a vote to its key's slot. If the key has none, the call takes a vote from the weakest slot of the
+/// set, and takes over that slot when its votes are used up. A key's load is summed only from when it got its slot, so it is
+/// never too high. It is not thread-safe.
 /// </summary>
 internal sealed class HotKeys
 {
-    /// <summary>In bytes. A row has one more if its key is longer.</summary>
+    /// <summary>
+    /// The length in bytes at which keys are truncated. A row keeps one more byte, to show that its key was longer.
+    /// </summary>
     public const int MaxKey = 256;
 
     private const int Sets = 64;
     private const int Ways = 4;
     private const int MaxRows = 16;
 
-    /// <summary>A key is copied only when it has this many votes, so that keys without a lead allocate nothing.</summary>
+    /// <summary>
+    /// A key's bytes are copied only once its slot has this many votes, so that rarely used keys cause no allocation.
+    /// </summary>
     private const int MinVotes = 3;
 
     private readonly (ulong Fingerprint, long Votes)[] _places = new (ulong, long)[Sets * Ways];

@@ -9,7 +9,10 @@ namespace Quorate.Server.Recording;
 /// <summary>Counts a member's load by caller, prefix and key, in slices of five seconds. It is thread-safe.</summary>
 internal sealed class LoadMeter(TimeProvider time)
 {
-    /// <summary>The rows of all past slices. With many callers and prefixes, they cover less than an hour.</summary>
+    /// <summary>
+    /// The maximum number of rows in all past slices together. With many callers and prefixes, this limit is reached first, and
+    /// less than an hour is kept.
+    /// </summary>
     public const int MaxRows = 32 * 1024;
 
     public static readonly TimeSpan MaxWindow = TimeSpan.FromHours(1);
@@ -23,7 +26,7 @@ internal sealed class LoadMeter(TimeProvider time)
     private readonly ConcurrentDictionary<WatchStream, Func<Caller>> _streams = new();
     private Trees _current = new();
 
-    /// <summary>The number of the current slice, and that of the first one after those that were discarded.</summary>
+    /// <summary>The number of the current slice, and that of the oldest slice that has not been discarded.</summary>
     private (long Current, long First) _numbers;
     private int _rows;
 
@@ -136,7 +139,10 @@ internal sealed class LoadMeter(TimeProvider time)
         private readonly HotKeys _keys = new();
         private readonly byte[] _space = new byte[LoadPaths.MaxCallerPath];
 
-        /// <summary>What the space begins with. The calls of a connection mostly finish one after another.</summary>
+        /// <summary>
+        /// The caller and method whose path is currently at the start of <c>_space</c>, and its length. It can usually be reused,
+        /// because the calls of one connection tend to finish one after another.
+        /// </summary>
         private (Caller? Caller, string? Method, int Length) _head;
 
         public void AddCaller(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load)

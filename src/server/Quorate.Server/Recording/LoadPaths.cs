@@ -10,7 +10,7 @@ namespace Quorate.Server.Recording;
 /// </summary>
 internal static class LoadPaths
 {
-    /// <summary>In bytes.</summary>
+    /// <summary>The maximum length of a caller path, in bytes.</summary>
     public const int MaxCallerPath = 4 * (MaxPart + 1);
 
     private const int MaxPart = 128;

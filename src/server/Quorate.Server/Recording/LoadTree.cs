@@ -47,7 +47,10 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
         ];
     }
 
-    /// <summary>Passes load on to the ancestors, once for many calls. Only the root's sum is always up to date.</summary>
+    /// <summary>
+    /// Adds the load that each node has collected to its own sum and those of its ancestors. Doing this only when sums are needed
+    /// saves a walk up the tree for each call. In between, only the root's sum is up to date.
+    /// </summary>
     private void Settle()
     {
         foreach (Node node in _nodes.Values)
@@ -77,7 +80,10 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
         return node;
     }
 
-    /// <summary>Frees a quarter of the tree. Only very deep and various paths need a second round, with a larger share.</summary>
+    /// <summary>
+    /// Removes the paths with a negligible share of the load, until at least a quarter of the tree is free. If one round is not
+    /// enough, which takes many deep and distinct paths, it doubles the share and repeats.
+    /// </summary>
     private void Prune()
     {
         Settle();

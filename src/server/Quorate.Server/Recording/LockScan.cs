@@ -11,8 +11,11 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Finds the locks and elections among the keys that have leases, in the turns of its caller.</summary>
-/// <param name="mayRead">Whether the caller may read a range. A part of a queue would name the wrong holder.</param>
+/// <summary>Finds the locks and elections among the keys that have leases. It runs in turns of the fair scheduler.</summary>
+/// <param name="mayRead">
+/// Whether the caller may read a range. A lock is listed only if all its keys are readable, because a partial queue could show
+/// the wrong holder.
+/// </param>
 internal sealed class LockScan(IMember member, Func<ByteString, ByteString, bool> mayRead, Job job,
     CancellationToken cancellation)
 {

@@ -18,14 +18,17 @@ internal sealed class RecentCalls(TimeProvider time)
     private readonly Lock _lock = new();
     private readonly DateTimeOffset _started = time.GetUtcNow();
 
-    /// <summary>In the order of the kinds.</summary>
+    /// <summary>One ring for each kind, indexed in the order of the kinds' numbers.</summary>
     private readonly CallRing[] _rings =
     [
         new(Kind.Write, 7 * MiB / 8, collapses: true), new(Kind.Delete, 7 * MiB / 2), new(Kind.Admin, MiB / 2),
         new(Kind.Failed, MiB / 2, collapses: true), new(Kind.Slow, MiB / 2), new(Kind.Login, MiB / 4, collapses: true),
     ];
 
-    /// <summary>Under Kubernetes, expiring events would soon displace all other deletions.</summary>
+    /// <summary>
+    /// A separate ring for deletions by the end of a lease. Under Kubernetes, expiring events would otherwise soon displace all
+    /// other deletions.
+    /// </summary>
     private readonly CallRing _leaseEnds = new(Kind.Delete, 7 * MiB / 4);
 
     private long _count;
@@ -70,7 +73,8 @@ internal sealed class RecentCalls(TimeProvider time)
         response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member, each.Repeats)));
         return response;
 
-        // If the calls on a range exceed the limit, one key's heartbeats must not hide the other keys.
+        // If more calls on a range match than the limit allows, merge repetitions first, so that one key's heartbeats do not hide
+        // the other keys.
         IEnumerable<Entry> Newest(Entry[] entries)
         {
             Entry[] matches = Array.FindAll(entries, each => Matches(each.Call));
@@ -78,7 +82,8 @@ internal sealed class RecentCalls(TimeProvider time)
                 ? matches[CallRing.Collapse(matches).Unused..] : matches).TakeLast(limit + 1);
         }
 
-        // A user can revoke a lease without permission to read its keys.
+        // Hide the keys of an ended lease from restricted readers, because a user can revoke a lease without the permission to
+        // read its keys.
         Access[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
 
         bool IsWanted(Access access) => wanted.Key.IsEmpty

@@ -7,11 +7,12 @@ using Quorate.Protocol.Tenants;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// Says what a call was about, apart from its keys. Each field is named here, so that no password or value can get into a record.
+/// Describes what a call was about, apart from its keys, for example which user or lease. It copies only the fields that are
+/// listed here explicitly, so that no password or value can get into a record.
 /// </summary>
 internal static class Subjects
 {
-    /// <summary>In characters.</summary>
+    /// <summary>The maximum length of a description, in characters.</summary>
     public const int MaxText = 256;
 
     public static string Of(object? request, object? result, AuthStore auth) =>
@@ -30,7 +31,7 @@ internal static class Subjects
         AlarmRequest alarm => $"{alarm.Action} {alarm.Alarm}, member {alarm.MemberID:x}".ToLowerInvariant(),
         DowngradeRequest downgrade => $"{downgrade.Action} {downgrade.Version}".ToLowerInvariant().TrimEnd(),
 
-        // People type their password in the place of their name.
+        // Record the name only if such a user exists, because people sometimes type their password in place of their name.
         AuthenticateRequest login => auth.View.Users.ContainsKey(login.Name) ? $"user {login.Name}" : "an unknown user",
         AuthUserAddRequest add => $"user {add.Name}",
         AuthUserDeleteRequest delete => $"user {delete.Name}",

@@ -21,8 +21,8 @@ public sealed record ApiOptions
     public bool ClientCertAuth { get; init; }
 
     /// <summary>
-    /// Whether a certificate is refused unless it names a user, so that deleting the user revokes it. In etcd, it can still
-    /// grant leases and list the members.
+    /// Whether a client certificate is refused unless its common name is an existing user, so that deleting the user revokes the
+    /// certificate. In etcd, such a certificate can still grant leases and list the members.
     /// </summary>
     internal bool RequiresKnownUser { get; init; }
 

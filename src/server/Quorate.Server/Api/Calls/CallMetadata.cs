@@ -6,7 +6,9 @@ using Quorate.Http.Rpc;
 
 namespace Quorate.Server.Api.Calls;
 
-/// <summary>What a client has sent beside its request, by whichever route the call has arrived.</summary>
+/// <summary>
+/// Reads the metadata of a call, such as its token or certificate, whether it arrived as gRPC or through the JSON gateway.
+/// </summary>
 internal static class CallMetadata
 {
     public static bool WantsLeader(ServerCallContext call) => ValueOf(call, "hasleader") == "true";

@@ -9,8 +9,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Calls;
 
 /// <summary>
-/// Applies a method's row of <see cref="RpcMethod.All"/> to its calls, on every route (spec 02 §12). It checks the member's state
-/// and then the caller, runs the handler, and translates its errors.
+/// Applies the rules that the table <see cref="RpcMethod.All"/> has for a method to each of its calls, whether they arrive as
+/// gRPC or as JSON (spec 02 §12). It checks the member's state and then the caller, runs the handler, and translates its errors.
 /// </summary>
 internal sealed class CallRules(string fullName, ServiceContext services)
 {
@@ -18,8 +18,8 @@ internal sealed class CallRules(string fullName, ServiceContext services)
     private readonly IMember _member = services.Member;
 
     /// <summary>
-    /// Refuses a call that this member must leave to another one. No other rule applies to Range, Put, DeleteRange and Txn, so
-    /// their routes call only this.
+    /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
+    /// the caller requires. No other rule applies to Range, Put, DeleteRange and Txn, so their fast paths call only this method.
     /// </summary>
     public void CheckMember(object? request, ServerCallContext call)
     {
@@ -55,7 +55,8 @@ internal sealed class CallRules(string fullName, ServiceContext services)
 
             if (_method.Right == RpcRight.User)
             {
-                // A report takes time, so it may contain what was written after the token was revoked.
+                // Check the caller again. These methods take time to compute their reports, which may therefore contain data that
+                // was written after the caller's token was revoked.
                 await CheckCallerAsync(call).ConfigureAwait(false);
             }
 
@@ -67,7 +68,10 @@ internal sealed class CallRules(string fullName, ServiceContext services)
         }
     }
 
-    /// <summary>Runs a streaming call. Its error is passed on without a throw, because thousands can end at once.</summary>
+    /// <summary>
+    /// Runs a streaming call. Its error is returned as a failed task and not rethrown, because throwing is expensive and
+    /// thousands of streams can end at once.
+    /// </summary>
     public Task RunStreamAsync(Func<Task> handler, ServerCallContext call) => OutcomeAsync(handler, call).Unwrap();
 
     /// <summary>Returns a handler that runs another one under these rules.</summary>

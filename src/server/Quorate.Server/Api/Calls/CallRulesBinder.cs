@@ -4,7 +4,10 @@ using Quorate.Http.Callers;
 
 namespace Quorate.Server.Api.Calls;
 
-/// <summary>Puts each method under its <see cref="CallRules"/> when the services are bound, so that none can miss them.</summary>
+/// <summary>
+/// Wraps the handler of each method in its <see cref="CallRules"/> when the services are bound, so that no method can be left
+/// unchecked by mistake.
+/// </summary>
 internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext services) : ServiceBinderBase
 {
     /// <remarks>

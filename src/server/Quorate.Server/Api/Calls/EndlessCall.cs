@@ -8,8 +8,9 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Api.Calls;
 
 /// <summary>
-/// Ends a call that has no end of its own when its client should move to another member. The handler sees only that the call's
-/// token is cancelled, and the client gets the reason with the code UNAVAILABLE.
+/// Ends a call that could otherwise last forever, such as a watch, when its client should move to another member: this one has
+/// diverged, has a full disk, has lost its leader, or is stopping. The handler sees only that the call's token is cancelled, and
+/// the client gets the reason with the code UNAVAILABLE.
 /// </summary>
 internal sealed class EndlessCall : IDisposable
 {
@@ -26,17 +27,19 @@ internal sealed class EndlessCall : IDisposable
         (_services, _call) = (services, call);
         _diverged = method.Inspects ? default : services.Member.Divergence.Found;
 
-        // A member that waits for disk space sends no events, but it can still forward renewals.
+        // A member that waits for disk space applies nothing, so its watches get no events and must end. It can still forward
+        // lease renewals to the leader, so only reading calls are ended.
         if (method is { Effect: RpcEffect.Read, Inspects: false } && services.Member.Options.Disk is { } disk)
         {
             _diskFull = disk.Wait.Began;
         }
 
-        // An HTTP/2 connection tells its calls after it has sent GOAWAY, so that their clients do not retry on it.
+        // Use the connection's own stop signal if there is one. It fires only after GOAWAY was sent, so the client does not retry
+        // the call on the same connection.
         bool followsConnection = call is GrpcCall { Stream: Http2Stream } && !services.Stopping.IsCancellationRequested;
         _stopping = followsConnection ? call.Stopping : services.Stopping;
 
-        // As in etcd, a call that waits for a lock keeps its place while there is no leader.
+        // Only streams end when the leader is lost. As in etcd, a call that waits for a lock keeps its place in the queue.
         _leader = method.IsLasting && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
         _ended = CancellationTokenSource.CreateLinkedTokenSource(
             call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost);
@@ -62,13 +65,17 @@ internal sealed class EndlessCall : IDisposable
 
     public void Dispose()
     {
-        // If the handler has succeeded, its response must still be sent.
+        // Restore the call's own token. If the handler has succeeded, its response must still be sent, even if the reason to end
+        // the call has arisen since.
         _call.TokenOverride = default;
         _ended.Dispose();
         _leader.Dispose();
         Count(-1);
     }
 
-    /// <summary>A stopping server waits for the handler. gRPC counts its own calls, until their status is sent.</summary>
+    /// <summary>
+    /// Updates the number of endless calls that a stopping server waits for. gRPC calls are left out here, because
+    /// <c>MemberCallObserver</c> counts them until their status has been sent.
+    /// </summary>
     private void Count(int change) => _services.CountEndless(_call is GrpcCall ? 0 : change);
 }

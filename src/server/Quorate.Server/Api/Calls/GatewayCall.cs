@@ -125,7 +125,7 @@ internal sealed class GatewayCall : ClientCall
         }
         catch
         {
-            // The client must not take a part for the whole.
+            // Abort the connection, so that the client cannot mistake the truncated response for a complete one.
             _http.Abort();
             throw;
         }

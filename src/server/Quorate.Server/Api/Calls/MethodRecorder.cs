@@ -18,7 +18,10 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     private readonly CallClassifier _classifier = new(RpcMethod.All[method.FullName].Effect);
     private readonly string _name = method.Name;
 
-    /// <summary>The service counts the events, because it knows their keys.</summary>
+    /// <summary>
+    /// Whether this is the Watch method. The load of its responses is counted by the watch service instead, which knows the keys
+    /// of the events.
+    /// </summary>
     private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
 
     /// <summary>Whether the load is counted message by message, because a call may last for days.</summary>
@@ -106,10 +109,11 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
 
-        // It went through the log, but took a branch that writes nothing.
+        // A transaction that went through the Raft log, but whose comparisons chose a branch that writes nothing.
         bool isIdleTxn = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };
 
-        // Other errors may quote the request.
+        // Record the error's text only if it is one of the known, fixed messages. Other errors may quote the request, including
+        // its secrets.
         bool hasFixedError = status.StatusCode != StatusCode.OK && EtcdErrors.KindOf(status.Detail) != default;
         return new FinishedCall(call.Caller, _name, keys)
         {

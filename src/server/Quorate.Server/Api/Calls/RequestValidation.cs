@@ -58,8 +58,9 @@ internal static class RequestValidation
     }
 
     /// <summary>
-    /// Checks the number of comparisons and operations of a transaction with all nested ones. The limit for each level multiplies
-    /// with every level, and all members would have to parse the result. A transaction that is nested once always passes.
+    /// Limits the total number of comparisons and operations in a transaction, including all nested ones. etcd's limit applies to
+    /// each level separately, so deep nesting multiplies it, and every member would have to parse the huge result. The total is
+    /// high enough that a transaction with one level of nesting always passes.
     /// </summary>
     public static void CheckParts(int parts, int maxOperations)
     {

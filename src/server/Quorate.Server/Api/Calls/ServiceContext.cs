@@ -19,12 +19,16 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api;
 
 /// <summary>
-/// What all services need for a call: the caller's identity and permissions, the response header, and the way to the member.
+/// What all services need to handle a call: the caller's identity and permissions, the response header, and methods to propose
+/// writes and to wait for read barriers.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class ServiceContext(IMember member, ApiOptions options)
 {
-    /// <summary>The memory of a list while it is planned and sent, in bytes, with as much again to spare.</summary>
+    /// <summary>
+    /// The memory for which a large read is admitted, in bytes: twice what it needs while it is planned and sent. It does not
+    /// depend on the size of the response, whose pairs are copied straight from the database.
+    /// </summary>
     private const int ListSize = 32 * 1024;
 
     /// <summary>Limits the log entries that one write can cause while users or roles keep changing.</summary>
@@ -125,7 +129,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     public async ValueTask<AuthInfo?> CallerAsync(ServerCallContext call)
     {
-        // This comes first, because the member may not even have applied the entry that turned authentication on.
+        // Catch up first if the token may come from a login that this member has not applied. This precedes the check below,
+        // because the member may not even have applied the entry that turned authentication on.
         string? token = CallMetadata.TokenOf(call);
         if (member.MayLackLogin(token))
         {
@@ -139,7 +144,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
         if (token is not null)
         {
-            // When the call arrived, this member may not have known the token yet.
+            // Attribute the call to its user now. That may have been impossible when it arrived, if this member did not know the
+            // token yet.
             AuthInfo? user = member.Auth.Resolve(token);
             if (user is not null && call is ClientCall client)
             {
@@ -206,7 +212,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
-    /// <summary>The same in two parts. Once the result is complete, pass it to <see cref="EndReadBarrier"/>.</summary>
+    /// <summary>
+    /// Starts a read barrier, like <c>ReadBarrierAsync</c> but without an async method of its own. Once the result is complete,
+    /// pass it to <see cref="EndReadBarrier"/>.
+    /// </summary>
     internal ValueTask<object> BeginReadBarrier(ServerCallContext call)
     {
         try
@@ -233,7 +242,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
-    /// <summary>Plans a response, in the caller's turns unless it is small. If that fails, the response is disposed.</summary>
+    /// <summary>
+    /// Plans a response, that is, determines which rows it contains and how large it is, without copying them. Unless it is
+    /// small, this waits for memory admission and runs in turns of the fair scheduler. If it fails, the response is disposed.
+    /// </summary>
     internal async ValueTask<LazyResponse> PlanAsync(LazyResponse response, ServerCallContext call)
     {
         try
@@ -261,11 +273,17 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     public ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, CancellationToken cancellation)
         where T : class => ProposeAsync<T>(request, caller, null, cancellation);
 
-    /// <summary>Proposes a request in the turns of its call's account. If the call ends first, it is never proposed.</summary>
+    /// <summary>
+    /// Proposes a request on behalf of a call, which shares the member fairly with the calls of other accounts. If the call ends
+    /// while the request is still queued, it is never proposed.
+    /// </summary>
     internal ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call)
         where T : class => ProposeAsync<T>(request, caller, call as ClientCall, UnpolledTokenOf(call));
 
-    /// <summary>The same in two parts. Pass the result to one of the next two methods.</summary>
+    /// <summary>
+    /// Starts a proposal without waiting for it. Pass the result to <c>FinishProposalAsync</c> or, if it has already succeeded,
+    /// its response to <c>EndProposal</c>.
+    /// </summary>
     internal ValueTask<object> BeginProposal(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call) =>
         BeginProposal(request, caller, call as ClientCall, UnpolledTokenOf(call));
 
@@ -318,7 +336,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
 
-    /// <summary>The member polls a <see cref="ClientCall"/> instead, whose token would need a timer for its deadline.</summary>
+    /// <summary>
+    /// Returns the cancellation token to pass to the member; none for a <see cref="ClientCall"/>. The member polls such a call
+    /// for its cancellation instead, which is cheaper, because creating its token would need a timer for the deadline.
+    /// </summary>
     private static CancellationToken UnpolledTokenOf(ServerCallContext call) =>
         call is ClientCall ? CancellationToken.None : call.CancellationToken;
 
@@ -327,9 +348,11 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             request, caller, Stopwatch.GetTimestamp(), BeginProposal(request, caller, call, cancellation), call, cancellation);
 
     /// <summary>
-    /// Every member refuses an entry, without any effect, if a change of users or roles has overtaken it (spec 03 §6.5). It is
-    /// then proposed again with the new auth revision, provided that the caller has lost nothing up to that revision. A
-    /// revocation that comes later overtakes the new entry in turn, so none is ever missed.
+    /// Waits for a proposal, and proposes it again if a change of users or roles was applied before it. An entry carries the auth
+    /// revision at which its caller was identified, and every member refuses it without any effect if that revision is outdated
+    /// (spec 03 §6.5). So repeating it cannot apply it twice. It gets the new revision only if the caller has lost no right and
+    /// no token up to that revision. A revocation that comes later makes the new entry outdated in turn, so no write slips past a
+    /// revocation.
     /// </summary>
     private async ValueTask<T> FinishProposalAsync<T>(InternalRaftRequest request, AuthInfo? caller, long start,
         ValueTask<object> outcome, ClientCall? call, CancellationToken cancellation)

@@ -16,7 +16,8 @@ internal static class BrowserOrigin
             return origin;
         }
 
-        // Browsers request images and scripts for another site's page without an Origin header.
+        // No Origin header does not prove that no page is involved: browsers omit it when a page loads an image or a script from
+        // another site. The Sec-Fetch headers reveal those requests.
         bool isForeign = request.Headers["Sec-Fetch-Site"].ToString() is "cross-site" or "same-site"
             && request.Headers["Sec-Fetch-Mode"] != "navigate";
         if (!isForeign)
@@ -37,7 +38,10 @@ internal static class BrowserOrigin
         || (Uri.TryCreate(origin, UriKind.Absolute, out Uri? uri) && uri.IsDefaultPort
             && origins.Contains($"{origin}:{uri.Port}"));
 
-    /// <summary>Whether the page comes from this server itself. Behind a reverse proxy, only the browser knows that.</summary>
+    /// <summary>
+    /// Whether the page comes from this server itself. Behind a reverse proxy the Host header may differ from the origin, so the
+    /// browser's Sec-Fetch-Site header is accepted too.
+    /// </summary>
     public static bool IsOwn(string origin, HttpRequest request) =>
         request.Headers["Sec-Fetch-Site"] == "same-origin"
         || string.Equals(origin, $"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase);

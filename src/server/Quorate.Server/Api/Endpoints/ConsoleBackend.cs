@@ -13,7 +13,7 @@ namespace Quorate.Server.Api.Endpoints;
 /// <summary>Serves the <see cref="ConsoleRoutes"/> on a member, with the rights of the caller's token.</summary>
 internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dispatcher)
 {
-    /// <summary>Limits each <see cref="CallerGroup"/>.</summary>
+    /// <summary>The maximum number of concurrent requests of each <see cref="CallerGroup"/>.</summary>
     private const int MaxInFlight = 32;
 
     private readonly CallerClients _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);
@@ -63,7 +63,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
         });
         http.Response.ContentType = "application/json";
 
-        // nginx would hold the progress back.
+        // Tell nginx not to buffer the response, which would delay the progress reports in it.
         http.Response.Headers["X-Accel-Buffering"] = "no";
         bool isRoot = group == CallerGroup.Root;
         var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot))

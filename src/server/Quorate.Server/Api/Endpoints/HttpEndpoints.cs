@@ -17,10 +17,12 @@ namespace Quorate.Server.Api;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 {
-    /// <summary>etcd's check, then our own, which here fails only for stalls that a restart cures.</summary>
+    /// <summary>
+    /// The checks of /livez: etcd's, followed by Quorate's own, which here fails only for stalls that a restart would cure.
+    /// </summary>
     private static readonly string[] s_liveness = ["serializable_read", Stall.Progress];
 
-    /// <summary>etcd's checks, then our own.</summary>
+    /// <summary>The checks of /readyz: etcd's, followed by Quorate's own.</summary>
     private static readonly string[] s_readiness =
         ["data_corruption", "serializable_read", "linearizable_read", "non_learner", .. Stall.Parts];
 
@@ -149,7 +151,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             return "RAFT NO LEADER";
         }
 
-        // Liveness probes from before /livez use the serializable form.
+        // Liveness probes that predate /livez use /health?serializable=true, so that form fails only for stalls that a restart
+        // would cure.
         if (member.Stalls.FirstOrDefault(each => isSerializable ? each.NeedsRestart : each.HurtsClients) is { } stall)
         {
             return $"STALLED: {stall.Symptom}";
@@ -187,7 +190,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             string? failure = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
             metrics.CountCheck(type, check, failure is null);
 
-            // The reader of the logs can fail for all members at once, which must not take them out of service.
+            // A stalled log output is only a warning. The log collector can fail for all members at once, which must not take the
+            // whole cluster out of service.
             bool onlyWarns = single is null && check == Stall.LogOutput;
             failed |= failure is not null && !onlyWarns;
             lines.Append(failure switch
@@ -233,7 +237,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             case Stall.Disk or Stall.LogOutput or Stall.Progress:
                 return member.Stalls.FirstOrDefault(stall => stall.Part == check && (stall.NeedsRestart || !isLiveness))?.Symptom;
             case var _ when member.Keyspace.IsLoading:
-                // A restart would only begin the work again.
+                // A member that is loading a snapshot is not ready, but it is alive: restarting it would only make it load the
+                // snapshot again.
                 return isLiveness ? null : "loading a snapshot";
             default:
                 // Open a view of the store, as a read does.

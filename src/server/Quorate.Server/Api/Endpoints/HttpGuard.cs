@@ -30,7 +30,8 @@ internal static class HttpGuard
             return false;
         }
 
-        // The gateway takes no user from a certificate. The console knows that and asks for a login, so it needs no warning.
+        // The JSON gateway ignores the user name in a client certificate, and as in etcd such requests are refused to make that
+        // clear. Requests of the console are exempt, because it asks for a login anyway.
         string origin = BrowserOrigin.Of(context.Request);
         bool isOfMember = origin.Length > 0
             && BrowserOrigin.IsListed(origin, [.. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);

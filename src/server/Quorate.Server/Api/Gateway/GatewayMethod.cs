@@ -45,7 +45,9 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// <summary>Responses above this size in bytes count in the budget, and are converted in a turn of the caller.</summary>
     private const int LargeSize = 16 * 1024;
 
-    /// <summary>How often a response is in memory while it is converted and sent.</summary>
+    /// <summary>
+    /// The number of copies of a response that are assumed to be in memory while it is converted to JSON and sent.
+    /// </summary>
     private const int Copies = 4;
 
     private readonly Func<byte[], TRequest> _parse;

@@ -94,7 +94,7 @@ internal sealed class JsonGateway
                 {
                     _context.AccountFinder.Open.Add(call);
 
-                    // This is what is recorded if the connection fails.
+                    // If the connection fails, RunAsync throws, and the call is recorded with this status.
                     status = Status.DefaultCancelled;
                     status = await RunAsync(http, method, call);
                 }

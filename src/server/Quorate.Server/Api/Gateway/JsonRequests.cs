@@ -11,8 +11,8 @@ using Quorate.Http.Rpc;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// Reads the requests of a JSON call from its body. What has arrived of a request counts in the memory budget. A large
-/// request is read once it is admitted, and parsed in a turn of the caller.
+/// Reads the requests of a JSON call from its body. The bytes that have arrived count in the memory budget. A large request is
+/// read only after the budget has admitted it, and is parsed in a turn of the fair scheduler.
 /// </summary>
 /// <param name="isStream">True if the body is a sequence of JSON objects; false if all of it is one request.</param>
 internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayLimits limits, bool isStream)
@@ -23,7 +23,10 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
     /// <summary>After reading this many bytes, the call queues behind the other work of the thread pool.</summary>
     private const int BytesInARow = 64 * 1024;
 
-    /// <summary>A request counts as this many more bytes, for the work that it causes.</summary>
+    /// <summary>
+    /// Each request adds this many bytes to the count for <c>BytesInARow</c>, so that a flood of tiny requests also yields the
+    /// thread.
+    /// </summary>
     private const int RequestCost = 512;
 
     private readonly PipeReader _body = http.BodyReader;
@@ -71,7 +74,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
         }
         catch (ObjectDisposedException)
         {
-            // The request has ended while it was evicted.
+            // The request was finished before the eviction ran, so there is nothing to cancel.
         }
     }
 
@@ -115,11 +118,12 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
 
     private async Task AdmitAsync(int received, CancellationToken cancellation)
     {
-        // A request of unknown length that is not small may be as large as any.
+        // Without a Content-Length, a request that has outgrown the small size is admitted as if it had the maximum size.
         long size = Math.Min(http.ContentLength ?? (received <= SmallSize ? 0 : limits.MaxReceiveBytes), limits.MaxJsonBytes);
         if (memory.AdmitAsync(CallMemory.RequestCopies * size) is { IsCompleted: false } admission)
         {
-            // The HTTP/2 server counts what it receives meanwhile. The web server does not.
+            // While the call waits for admission, the server keeps receiving its body. Quorate's HTTP/2 server counts those bytes
+            // in the budget, but Kestrel does not, so reserve Kestrel's read-ahead here.
             long ahead = _body is RequestBody ? 0 : Math.Min(size, HttpListeners.ReadAhead);
             using Reservation held = memory.Account.Reserve(evict: null);
             if (!held.TryAdd(ahead, memory.Account.Budget.StreamHeadroom))

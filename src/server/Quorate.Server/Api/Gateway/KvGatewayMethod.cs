@@ -8,7 +8,8 @@ using Quorate.Server.Api.Services;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// A method whose response may have key-value pairs. They are written in turns, as fast as the client receives them.
+/// A gateway method whose response may contain key-value pairs. They are converted piece by piece, in turns of the fair
+/// scheduler, as fast as the client receives them.
 /// </summary>
 internal sealed class KvGatewayMethod<TRequest, TResponse>(
     Method<TRequest, TResponse> method, KvService service, CallRules rules, MethodRecorder recorder)
@@ -73,7 +74,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         }
         catch
         {
-            // The client must not take a part for the whole.
+            // Abort the connection, so that the client cannot mistake the truncated response for a complete one.
             http.Abort();
             throw;
         }

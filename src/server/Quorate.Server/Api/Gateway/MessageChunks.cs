@@ -56,7 +56,10 @@ internal static class MessageChunks
 
     public static bool IsFramed(HttpContext http) => http.Features.Get<Framed>() is not null;
 
-    /// <summary>Marks the request. The header cannot, because Kestrel sets it too when it frames a body.</summary>
+    /// <summary>
+    /// Marks a request whose chunks this class writes. The Transfer-Encoding header cannot serve as the mark, because Kestrel
+    /// also sets it when it does the chunking itself.
+    /// </summary>
     private sealed class Framed
     {
         public static readonly Framed Instance = new();

@@ -7,8 +7,9 @@ using Quorate.Server.Logging;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// Names the remedy for requests that older etcd releases served, in the response and in the log. Clients such as Patroni retry
-/// them forever, and show little of the response.
+/// Explains, in the response and in the log, what to do about requests that older etcd releases served and this server refuses.
+/// Clients such as Patroni retry them forever and show little of the response, so the log is often the only place where an
+/// operator sees the cause.
 /// </summary>
 internal sealed class OldClients(ServiceContext context)
 {
@@ -30,7 +31,8 @@ internal sealed class OldClients(ServiceContext context)
             return null;
         }
 
-        // Browsers send this header. The console reacts to the error with its login form.
+        // Log nothing for browsers, which send an Origin header. For the console this error is normal, and makes it show its
+        // login form.
         if (http.Request.Headers.Origin.Count == 0)
         {
             Log(http, "refused the member list to an unauthenticated client", MemberListRemedy);

@@ -38,7 +38,10 @@ internal abstract class PiecewiseJson(Utf8JsonWriter writer, int pieceSize)
     /// <summary>Keeps the rows of the database valid while a piece is written.</summary>
     protected abstract Lock.Scope Enter();
 
-    /// <summary>Each step writes a little. No step keeps a row for the next, because the view may change between them.</summary>
+    /// <summary>
+    /// Writes the response in small steps. No step may keep a reference to a row for the next one, because the view of the
+    /// database can change between pieces.
+    /// </summary>
     protected abstract IEnumerable<bool> WriteInSteps();
 
     /// <summary>Writes a pair, or the next piece of a large one. Returns true if more of it is left.</summary>

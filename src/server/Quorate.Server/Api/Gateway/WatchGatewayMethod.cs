@@ -27,7 +27,8 @@ internal sealed class WatchGatewayMethod(
 
         public void MakeResumable()
         {
-            // Nothing to do: the pieces are too small to ask the budget.
+            // Nothing to do: the pieces of a JSON response are so small that they are not counted in the memory budget, so a
+            // shortage never interrupts them.
         }
 
         public void BreakOff() => _request?.Abort();

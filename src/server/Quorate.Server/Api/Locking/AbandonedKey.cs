@@ -23,15 +23,22 @@ internal sealed record AbandonedKey(QueueEntry Last, long Writes)
 
     /// <summary>Returns a transaction that deletes the key, but never takes the lock from a call that has succeeded.</summary>
     /// <remarks>
-    /// Every call writes the key when it enters, on whichever member. So if the key is unchanged since <see cref="Last"/>, no
-    /// later call uses it. Any one of these facts then shows that no earlier call has succeeded either:
-    /// <list type="bullet">
-    /// <item>The failed calls made all writes of the key, so there is no earlier call.</item>
-    /// <item>The key was still waiting at the last entry. An earlier call would have written it again before succeeding.</item>
-    /// <item>An older key still exists.</item>
-    /// </list>
-    /// The log evaluates the conditions, so the transaction is safe however late and however often it arrives. An earlier call
-    /// that still waits at another member fails. Keeping the key for it would block the queue whenever that member has crashed.
+    /// <para>
+    /// All calls with the same lease share one key, even on different members. So a failed call cannot simply delete it: a retry,
+    /// or an earlier call, may hold the lock through it.
+    /// </para>
+    /// <para>
+    /// Later calls are safe because every call writes the key when it enters, and the transaction requires that the key is
+    /// unchanged since <see cref="Last"/>. Earlier calls are safe if any one of three facts holds. First, the failed calls made
+    /// all writes of the key, so there is no earlier call. Second, the key was still behind an older one at the last entry: an
+    /// earlier call that reached the front afterwards would have noticed that entry, and written the key again before it
+    /// succeeded. Third, an older key still exists, so nobody holds the lock through this one.
+    /// </para>
+    /// <para>
+    /// The conditions are evaluated when the log entry is applied, so the transaction is safe however late and however often it
+    /// arrives. An earlier call that still waits at another member loses its key and fails. That is deliberate: keeping the key
+    /// for it would block the queue whenever that member has crashed.
+    /// </para>
     /// </remarks>
     public TxnRequest Removal(LockQueue queue, ByteString key)
     {

@@ -71,8 +71,9 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Checks that the caller may write its key and read those before it. Outdated permissions let nobody in, because an entry
-    /// with an old auth revision is refused when it is applied.
+    /// Checks that the caller may write its own key and read the other keys of the queue. It is safe to check against this
+    /// member's possibly outdated permissions: the call's log entry carries the auth revision, and is refused when it is applied
+    /// if users or roles have changed since.
     /// </summary>
     private async ValueTask<AuthInfo?> AuthorizeAsync()
     {
@@ -107,13 +108,14 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Writes the key, even if it exists. It then keeps its place, and the write stops the <see cref="AbandonedKey.Removal"/>
-    /// that an earlier call may have under way.
+    /// Writes the call's key, even if it exists. An existing key keeps its place in the queue, and the write makes the condition
+    /// fail of any <see cref="AbandonedKey.Removal"/> that an earlier call has under way.
     /// </summary>
     /// <remarks>
-    /// A proposal can arrive long after its call has timed out. It must then neither overwrite a proclaimed value nor make the
-    /// retry's key its own, so it applies only if nobody has written the key since this member read it. Only a live call tries
-    /// again. Its last attempt has no condition, or many calls with one lease would each need a round for every other.
+    /// A proposal can be applied long after its call has timed out and the client has retried. It must then neither overwrite a
+    /// value that was proclaimed since, nor count as the latest write of a key that the retry now uses. So it applies only if
+    /// nobody has written the key since this member read it, and only a call that is still running tries again. The last attempt
+    /// has no condition. Otherwise, among many concurrent calls with one lease, only one would succeed in each round.
     /// </remarks>
     private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
     {
@@ -132,7 +134,11 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>A deletion in between costs no further round, unless it has removed a value that the call would keep.</summary>
+    /// <summary>
+    /// Returns the condition that nobody has written the key since it was read. It also holds if the key was deleted meanwhile,
+    /// which saves another attempt. The exception is a key with a value, which the put would copy and so bring back after its
+    /// deletion.
+    /// </summary>
     private Compare UnwrittenSince(KeyValue? known) => known is { Value.IsEmpty: false }
         ? new() { Key = Key, Target = CompareTarget.Mod, ModRevision = known.ModRevision }
         : new()
@@ -153,12 +159,19 @@ internal sealed class Contender
         return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
     }
 
-    /// <summary>Returns a revision at which the entry held the lock.</summary>
+    /// <summary>Waits until the entry is the oldest in the queue, and returns a revision at which it held the lock.</summary>
     /// <remarks>
-    /// Once the older keys are gone, none can appear, so local reads may establish that. But this member may lag, and the lease
-    /// may have ended long ago. A call that had to wait therefore asks the quorum before it last checks its key. Whether it
-    /// had to wait is decided at the revision of its entry: a lagging member applies many entries at once, so a later read may
-    /// already show a free lock. If the lock was free at that revision, the entry's own commit is the confirmation.
+    /// <para>
+    /// New keys always get higher creation revisions, so once the older keys are gone, none can appear. Local reads are therefore
+    /// enough to establish that no key is ahead. They cannot establish that the call's own key still exists: this member may lag,
+    /// and the lease may have expired long ago and the lock gone to another client. So a call that had to wait first catches up
+    /// with the quorum, and then checks its key one last time.
+    /// </para>
+    /// <para>
+    /// Whether the call had to wait is decided by a read at the revision of its entry, not at the current one. A lagging member
+    /// applies many entries at once, so a later read could show a free lock and skip the confirmation. If the lock was free at
+    /// that revision, the commit of the entry is itself the confirmation.
+    /// </para>
     /// </remarks>
     private async Task<long> WaitAsync(QueueEntry entry)
     {
@@ -183,9 +196,10 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Brings this member up to date when the key has become the oldest. If a later call has written the key, that call may fail
-    /// and remove it. A write then takes the place of the read barrier: the log puts it either before that removal, which it
-    /// stops, or after it, and then the key is seen to be gone.
+    /// Brings this member up to date once the call's key has become the oldest. A read barrier is enough, unless a later call
+    /// with the same lease has written the key. That call may fail and remove the key, so this call writes it again instead. The
+    /// log orders the two: either this write comes first and makes the removal's condition fail, or it comes second, and this
+    /// call sees that the key is gone.
     /// </summary>
     private async ValueTask ConfirmAsync(QueueEntry entry)
     {
@@ -205,7 +219,10 @@ internal sealed class Contender
         _entry = response.Succeeded ? EntryOf(response) with { Writes = entry.Writes + 1 } : _entry;
     }
 
-    /// <summary>Returns this member's revision if the key still has its place there; otherwise throws.</summary>
+    /// <summary>
+    /// Checks that the key still exists on this member with the same creation revision, and returns the revision of that read.
+    /// Otherwise the call has lost its place, and this throws.
+    /// </summary>
     private async Task<long> RequireKeyAsync(QueueEntry entry)
     {
         (KeyValue? own, long revision) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
@@ -225,7 +242,10 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>Removes the key, or the whole lease if the caller does not know it, so that the queue moves on.</summary>
+    /// <summary>
+    /// Cleans up after a failed call, so that its key does not block the queue. If this call has granted the lease, the client
+    /// never learned its id, so the whole lease is revoked. Otherwise only the key is removed.
+    /// </summary>
     private async Task WithdrawAsync()
     {
         AbandonedKey? abandoned = _table.Leave(Key, _entry);
@@ -257,8 +277,8 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Repeats a step that has met a change of leader or of users, or an overload. It ends after the request timeout, so that the
-    /// client can try a member that is not cut off.
+    /// Repeats a step that has failed because of a change of leader, a change of users or roles, or an overload. It gives up
+    /// after the request timeout, because this member may be cut off, and the client should then try another one.
     /// </summary>
     private async Task RetryAsync(Func<ValueTask> step)
     {
@@ -280,7 +300,10 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>A stopping member waits only for one election, because the whole cluster may be stopping.</summary>
+    /// <summary>
+    /// Stands in for the client's call in a clean-up proposal, which must outlive that call. It counts as cancelled only if the
+    /// member is stopping and still has no leader after three election timeouts, because the whole cluster may be stopping.
+    /// </summary>
     private sealed class CleanUp(ServiceContext services, long start) : ICall
     {
         public Account? Account => null;

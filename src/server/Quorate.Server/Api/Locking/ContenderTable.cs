@@ -20,7 +20,10 @@ internal sealed class ContenderTable
         }
     }
 
-    /// <summary>Ends a call's use of its key. The last call gets what the failed ones have left behind, if anything.</summary>
+    /// <summary>
+    /// Ends a call's use of its key. The last call to leave gets a record of what the failed ones have written, so that it can
+    /// clean up if it has failed too. Other calls get null, because the key is still in use.
+    /// </summary>
     /// <param name="failed">The call's entry, if it has one and has failed.</param>
     public AbandonedKey? Leave(ByteString key, QueueEntry? failed)
     {

@@ -36,7 +36,10 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     /// <summary>Reads the oldest key at a revision, or at the current one if that is compacted.</summary>
     public Task<(KeyValue? Pair, long Revision)> ReadHolderAsync(long revision) => ReadAsync(Sorted(SortOrder.Ascend, revision));
 
-    /// <summary>Likewise reads the newest of the keys that were created before <paramref name="created"/>.</summary>
+    /// <summary>
+    /// Reads the newest of the keys that were created before <paramref name="created"/>, at the given revision, or at the current
+    /// one if that is compacted.
+    /// </summary>
     public Task<(KeyValue? Pair, long Revision)> ReadPredecessorAsync(long created, long revision)
     {
         RangeRequest request = Sorted(SortOrder.Descend, revision);
@@ -48,7 +51,7 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     /// <param name="user">The user against whose limit the watchers count; null for none.</param>
     public WatchStream Watch(long revision, string? user, params ReadOnlySpan<WatchCreateRequest> watches)
     {
-        // The call may now wait for any time, and must not keep others out.
+        // The call may now wait indefinitely, so it returns its admission ticket, which would otherwise keep other calls waiting.
         (call as ClientCall)?.Memory.ReturnTicket();
         WatchStream stream = services.Member.Watches.Open(services.AccountOf(call));
         stream.NeedsEveryDeletion = true;

@@ -11,7 +11,10 @@ internal static class LazySender
     /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
     private const int SmallSize = 2048;
 
-    /// <summary>The maximum size in bytes of responses that the applier or a connection's thread sends itself.</summary>
+    /// <summary>
+    /// The maximum size in bytes of a response that is sent directly on the current thread, which may be the applier's or a
+    /// connection's. Larger ones wait for a turn from the fair scheduler.
+    /// </summary>
     private const int QuickSize = 16 * 1024;
 
     /// <summary>Sends a planned response at the client's pace, and disposes it.</summary>
@@ -40,7 +43,7 @@ internal static class LazySender
             }
             catch (RpcException)
             {
-                // If the read was ended from outside, it knows the cause.
+                // If the server has given up the read, throw the error that says why, instead of the generic one from the stream.
                 response.Read.ThrowIfEnded();
                 throw;
             }

@@ -48,7 +48,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             }
         }
 
-        // Clients retry after this error.
+        // Users or roles changed during every attempt. Report that with an error after which clients try again.
         throw EtcdErrors.AuthOldRevision;
     }
 
@@ -139,8 +139,9 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             await ProposeAsync(logged, context, static (AuthRoleGrantPermissionResponse response) => response.Header)
                 .ConfigureAwait(false);
 
-        // No single entry can lower such a permission. A revocation and a second grant would cancel the watches of the role's
-        // users, and would lock them out if only the first were committed. So that step is left to the administrator.
+        // The role may keep an earlier, wider permission for the same keys, which no single log entry can narrow. Revoking it and
+        // granting again would cancel the watches of the role's users, and would lock them out if only the revocation were
+        // committed. So the call reports the situation, and leaves that step to the administrator.
         return services.Member.Auth.View.HasWiderDuplicate(request.Name, request.Perm)
             ? throw new EtcdException(StatusCode.FailedPrecondition, "etcdserver: the permission was added, but the role keeps "
                 + "an earlier one for the same keys; revoke the permission, then grant it again")

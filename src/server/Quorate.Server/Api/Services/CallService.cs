@@ -21,7 +21,8 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
         string? reader = await ReaderAsync(context).ConfigureAwait(false);
         await services.AccountOf(context).StartJob().TurnAsync();
 
-        // The key is read first, so that its writer is among the records.
+        // Read the key before the records. In the other order, the key could have a newer revision than the records, and the call
+        // that wrote it would be missing.
         using Mvcc.RangeResult? read = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
             ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }) : null;
         RangeResponse? current = read?.ToResponse();

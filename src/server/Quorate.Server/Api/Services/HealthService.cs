@@ -70,7 +70,8 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
                 throw EtcdErrors.ServerStopped;
             }
 
-            // A stopping server cancels the call, but the client must still get the last status.
+            // Throw only here, after the status was written. A stopping server cancels the call, which ends the wait below, and
+            // the client must still get the final status in the next iteration.
             context.CancellationToken.ThrowIfCancellationRequested();
             await changed.WaitAsync(context.CancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }

@@ -43,7 +43,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             isWhole: request.Limit < 0).ConfigureAwait(false);
     }
 
-    /// <summary>Checks a range, a put, a deletion or a transaction, and starts what it needs of the cluster.</summary>
+    /// <summary>Validates a range, a put, a deletion or a transaction, and starts its proposal or its read barrier.</summary>
     public PendingAnswer Begin(object request, ServerCallContext context) => request switch
     {
         RangeRequest range => BeginRange(range, context),
@@ -151,14 +151,15 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>
-    /// Identifies the caller of a read after its barrier. In the other order, any change of users or roles during the wait would
-    /// make the read fail.
+    /// Identifies the caller of a read, after its read barrier has completed. If the caller were identified before, any change of
+    /// users or roles during the wait would make its auth revision outdated, and the read fail.
     /// </summary>
     private ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, in PendingAnswer pending)
     {
         services.EndReadBarrier(pending.Consensus);
 
-        // A read that may be stale must not need a quorum for a token that is left over, for example from a restore.
+        // While authentication is off, a serializable read ignores the token. A token that is left over, for example from before
+        // a restore, would otherwise cause a read barrier, and such a read must work without a quorum.
         return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
     }
 
@@ -216,8 +217,9 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>
-    /// Fixes the revision of a read. The permissions that were checked before must still hold at that revision. Changes that
-    /// come later do not matter, however long the read takes.
+    /// Begins a read, which fixes its revision, and then verifies that the caller has lost no right since its permissions were
+    /// checked. Without that, a revocation between the check and this point would let it see data that was written after the
+    /// revocation. Later changes do not matter, however long the read takes, because it shows nothing newer than its revision.
     /// </summary>
     private LazyResponse BeginRead(AuthInfo? caller, object request)
     {

@@ -52,7 +52,8 @@ internal sealed class LazyBody(LazyResponse response) : IBody
         int end = _nextGap < _outline.Gaps.Count ? _outline.Gaps[_nextGap].Offset : _outline.Bytes.Length;
         if (_outlineSent == end)
         {
-            // After the last byte this throws.
+            // If the caller asks for more bytes than the body has, there is no further gap, and the index throws instead of
+            // looping forever.
             _gap = _outline.Gaps[_nextGap++];
             _cursor = _gap.Rows.Start;
             return 0;

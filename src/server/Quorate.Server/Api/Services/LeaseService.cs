@@ -100,7 +100,10 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         return response;
     }
 
-    /// <summary>Checks that a caller may write all keys of a lease. Many keys are checked in turns.</summary>
+    /// <summary>
+    /// Checks that a caller may write all keys of a lease. If there are many, it checks them in batches, each in a turn of the
+    /// fair scheduler.
+    /// </summary>
     private async ValueTask CheckKeysAsync(ServerCallContext context, AuthInfo? caller, long lease)
     {
         if (!services.Member.Auth.IsRestricted(caller?.Username))

@@ -32,7 +32,8 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
             await DeleteRolesAsync(old, caller, context).ConfigureAwait(false);
             if (RolesOf(limit).Count == 0)
             {
-                // Two concurrent calls have each kept the role that the other one has deleted.
+                // No role for this limit is left: two concurrent calls have each deleted the role that the other one had added.
+                // Add this call's role again.
                 await AddRoleAsync(limit.Name, caller, context).ConfigureAwait(false);
             }
         }
@@ -105,7 +106,10 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         }
     }
 
-    /// <summary>Returns the roles that store a limit. The one in force is the last, so that it is deleted last.</summary>
+    /// <summary>
+    /// Returns the names of the roles that store a limit, by descending maximum. The lowest one is in force, so deleting the
+    /// roles in this order does not change the limit until the last is gone.
+    /// </summary>
     private List<string> RolesOf(LimitRole limit)
     {
         List<string> names = [];
@@ -133,7 +137,10 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         }
     }
 
-    /// <summary>Each change outdates the caller's token. That is no obstacle: the entries need only the root role.</summary>
+    /// <summary>
+    /// Proposes one change of a role. Each change raises the auth revision, so the caller's own is outdated for the next one.
+    /// That does no harm, because these entries are checked only for the root role.
+    /// </summary>
     private async Task ChangeAsync(InternalRaftRequest request, AuthInfo? caller, ServerCallContext context)
     {
         try

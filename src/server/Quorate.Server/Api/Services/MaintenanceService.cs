@@ -93,7 +93,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             response.Errors.Add(wait);
         }
 
-        // Operators take any text among the errors for ill health, and may replace the member (spec 03 §4.2).
+        // Warnings go into a separate field. Operators and their tools treat any text among the errors as ill health, and may
+        // replace the member (spec 03 §4.2).
         response.Notices.AddRange(member.Warnings);
         return Task.FromResult(response);
     }

@@ -5,9 +5,10 @@ using Quorate.Auth;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// A KV request that waits for the cluster: a write for its entry to be applied, or a read for its read index. Awaiting it
-/// returns the rest of the work, which seldom waits again. So only the outermost method of a call is suspended; suspending every
-/// layer would add a quarter to the cost of a put on a single member.
+/// A KV request that waits for the cluster: a write for its entry to be applied, or a read for its read index. Awaiting it yields
+/// a second awaitable for the rest of the work, which usually completes at once; callers write <c>await await</c>. This way only
+/// the outermost method of a call is suspended. Suspending an async method in every layer would add a quarter to the cost of a
+/// put on a single member.
 /// </summary>
 /// <param name="Request">A read, the proposal of a write, or the task of a write whose caller is not known yet.</param>
 /// <param name="Start">A <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>

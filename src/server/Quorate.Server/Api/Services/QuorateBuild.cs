@@ -10,8 +10,8 @@ internal sealed record QuorateBuild(string Version, string? Commit)
     private const int CommitLength = 8;
 
     /// <summary>
-    /// The running build. The program etcd sets it first of all, because only that assembly contains the commit. In a library,
-    /// each commit would recompile all that depends on it.
+    /// The running build. The program etcd sets this at its start, because only its assembly contains the commit hash. If a
+    /// library contained it, every commit would recompile everything that depends on that library.
     /// </summary>
     public static QuorateBuild Current { get; set; } = Of(typeof(QuorateBuild).Assembly);
 

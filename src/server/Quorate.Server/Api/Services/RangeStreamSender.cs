@@ -33,7 +33,7 @@ internal static class RangeStreamSender
         }
         catch
         {
-            // If the read was ended from outside, it knows the cause.
+            // If the server has given up the read, throw the error that says why, instead of the generic one from the stream.
             response.Read.ThrowIfEnded();
             throw;
         }

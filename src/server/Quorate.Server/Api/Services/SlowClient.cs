@@ -13,7 +13,7 @@ internal sealed class SlowClient(CancellationToken call) : IDisposable
     /// <summary>Cancels each write to the client when the response is given up.</summary>
     public CancellationToken Token => _ended.Token;
 
-    /// <summary>Any thread may call it, also after the response has ended.</summary>
+    /// <summary>Gives the response up. Any thread may call this, even after the response has ended.</summary>
     public void End()
     {
         try

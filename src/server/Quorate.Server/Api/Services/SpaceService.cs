@@ -10,7 +10,9 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>Runs a <see cref="SpaceScan"/> in the caller's turns. Like a serializable read, it asks no other member.</summary>
+/// <summary>
+/// Runs a <see cref="SpaceScan"/> in turns of the fair scheduler. Like a serializable read, it asks no other member.
+/// </summary>
 internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
 {
     /// <summary>The memory for one prefix and one key of the response, as objects and encoded.</summary>
@@ -26,7 +28,7 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
         List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
         SpaceResponse response = await ScanAsync(request, parts, context).ConfigureAwait(false);
 
-        // The scan may have seen keys that were written after the caller lost a permission.
+        // Check the permissions again, because the scan may have seen keys that were written after the caller lost one.
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         parts.ForEach(part => member.Auth.CheckRange(caller, ByteString.CopyFrom(part.Start), ByteString.CopyFrom(part.End)));
 
@@ -43,7 +45,8 @@ internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
         IMember member = services.Member;
         if (context is ClientCall call)
         {
-            // The scan also holds one key, which is rarely large.
+            // Besides its result, the scan holds one key at a time. Admission allows for the largest possible key, but only the
+            // result is charged, because keys are rarely large.
             long result = SpaceTally.LimitOf(request) * BytesPerRow;
             await call.AdmitAsync(result + member.Options.MaxRequestBytes).ConfigureAwait(false);
             call.Memory.Charge(result);

@@ -10,8 +10,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// One WatchResponse with all or some events of an output (spec 01 §3). It holds no copy: as the client reads, it copies the
-/// encoded events, which all watchers of a key share, and reads the previous values from the database.
+/// One WatchResponse, with all or some of the events of a <c>WatchOutput</c> (spec 01 §3). It does not hold a copy of them. As
+/// the client reads, it copies the encoded events, which all watchers of a key share, straight to the output, and reads the
+/// previous values from the database.
 /// </summary>
 /// <param name="previous">Null if the watcher does not want previous values.</param>
 /// <param name="start">The index of the first event.</param>

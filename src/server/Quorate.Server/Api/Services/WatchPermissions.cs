@@ -12,6 +12,12 @@ namespace Quorate.Server.Api.Services;
 /// Ends open watches when their callers lose the permission to read the ranges, or get a new password. etcd checks only when a
 /// watch is created, so a deleted user, or someone with a stolen password, receives every change until the connection ends.
 /// </summary>
+/// <remarks>
+/// A change of users or roles must not slip between the permission check of a new watch and its creation. The stream is
+/// registered here before the check, and each change triggers a review of all registered streams. That review can run before the
+/// new watch exists. So after creating it, the service compares the current users and roles with those that it checked against,
+/// and reviews the stream itself if they differ. One of the two reviews always sees both the watch and the change.
+/// </remarks>
 internal sealed class WatchPermissions
 {
     private readonly AuthStore _auth;
@@ -47,7 +53,8 @@ internal sealed class WatchPermissions
     /// <param name="view">The users at the time of that check, if it is done already.</param>
     public void SetCaller(WatchStream stream, string? name, AuthView? view = null)
     {
-        // The user of the caller's certificate needs no password, and a user who is already recorded keeps the first one.
+        // Record the password only when the stream's user changes. A user who was identified by a certificate is already recorded
+        // and needs none. A user with a token keeps the password that was recorded first, so that a later change is noticed.
         if (name is not null && _callers.TryGetValue(stream, out Caller? known) && known.Name != name)
         {
             _callers[stream] =
@@ -86,7 +93,8 @@ internal sealed class WatchPermissions
         string? name = known.Name;
         if (known.Password is { } password && view.Users.GetValueOrDefault(name!) is { } user && user.Password != password)
         {
-            // Clients give up a cancelled watch. After this status they authenticate again, and resume without losing an event.
+            // Fail the whole stream instead of cancelling its watches. Clients give up a cancelled watch, but after UNAVAILABLE
+            // they authenticate again and resume without losing an event.
             stream.Fail(new EtcdException(StatusCode.Unavailable, "etcdserver: the user's password has changed"));
             return;
         }

@@ -9,7 +9,10 @@ using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>Sends the responses of one watch stream, in the caller's turns when it has much to send.</summary>
+/// <summary>
+/// Sends the responses of one watch stream. When it has much to send, it continues in turns of the fair scheduler, so that it
+/// does not delay other callers.
+/// </summary>
 /// <param name="writer">Takes <see cref="WatchFrame"/>s or <see cref="WatchResponse"/>s.</param>
 internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer, ServerCallContext call)
 {
@@ -24,10 +27,12 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
     private readonly IServerStreamWriter<WatchFrame>? _frames = writer as IServerStreamWriter<WatchFrame>;
     private long _unsent;
 
-    /// <summary>Sent bytes that the load does not include yet, and the key of their first event.</summary>
+    /// <summary>The bytes that were sent but not yet added to the load statistics, and the key of their first event.</summary>
     private (byte[] Key, long Bytes) _uncounted = ([], 0);
 
-    /// <summary>Runs until it is cancelled. That throws only during a write.</summary>
+    /// <summary>
+    /// Sends responses until the stream ends or the token is cancelled. A cancellation throws only if it interrupts a write.
+    /// </summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
         using CancellationTokenRegistration stopping = cancellation.Register(stream.StopWaiting);
@@ -91,7 +96,10 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         return _frames.WriteAsync(frame, cancellation);
     }
 
-    /// <summary>One event can go to thousands of watchers of a stream, so their responses are counted together.</summary>
+    /// <summary>
+    /// Adds a response to the load statistics. One event can go to thousands of watchers of a stream, so consecutive responses
+    /// for the same key are summed first and reported together.
+    /// </summary>
     private void CountLoad(byte[] key, int bytes, bool isLast)
     {
         if (key != _uncounted.Key && _uncounted.Bytes > 0)

@@ -11,8 +11,8 @@ using Quorate.Server.Api.Calls;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// The Watch service (spec 02 §7). One task handles the requests of a stream in order, another sends its events. Both
-/// continue in the caller's turns when they have much to do.
+/// The Watch service (spec 02 §7). One task handles the requests of a stream in order, another sends its events. When either has
+/// much to do, it continues in turns of the fair scheduler, so that it does not delay other callers.
 /// </summary>
 internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 {
@@ -25,7 +25,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>
         RunAsync(requestStream, responseStream, context);
 
-    /// <summary>The same, but writes encoded responses instead of protobuf messages.</summary>
+    /// <summary>Like <c>Watch</c>, but writes encoded responses instead of protobuf messages.</summary>
     public Task WatchInFrames(IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchFrame> responseStream,
         ServerCallContext context) =>
         RunAsync(requestStream, responseStream, context);
@@ -106,7 +106,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                     break;
             }
 
-            // Every request causes an answer. If the client does not read those, its requests wait in its own buffers.
+            // Every request causes a response. So stop reading requests while the client is not reading responses, or those would
+            // pile up in the member's memory.
             await stream.WaitForRoomAsync(ended).ConfigureAwait(false);
         }
     }
@@ -116,7 +117,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     /// </summary>
     private async ValueTask<bool> NextAsync(IAsyncStreamReader<WatchRequest> requests, CancellationToken ended)
     {
-        // Thousands of streams can end at once, and each exception costs more than the rest of their work.
+        // Inspect the task instead of letting it throw. Thousands of streams can end at once, and an exception for each would
+        // cost more than all the rest of their shutdown.
         Task<bool> next = requests.MoveNext(ended);
         await ((Task)next).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (next.Exception?.InnerException is RpcException)

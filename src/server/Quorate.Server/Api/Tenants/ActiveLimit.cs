@@ -20,7 +20,9 @@ internal abstract class ActiveLimit(LimitRole role)
 
     public WritesInFlight InFlight { get; } = new();
 
-    /// <summary>What the requests need that this member has admitted, but not yet answered.</summary>
+    /// <summary>
+    /// The part of the limit that is reserved for requests that this member has admitted, but not yet answered.
+    /// </summary>
     protected long Reserved { get; private set; }
 
     /// <summary>The end of the text of a refusal, such as "may have 10 leases".</summary>
@@ -38,8 +40,9 @@ internal abstract class ActiveLimit(LimitRole role)
     public virtual bool HasRoomFor(Claim claim, InternalRaftRequest request) => Used + Reserved + claim.Cost <= Role.Max;
 
     /// <summary>
-    /// Whether only reservations are in the way of a claim. They may be too high: a write that is applied, but not yet answered,
-    /// is also part of <see cref="Used"/>, and a transaction may put nothing.
+    /// Whether a claim would fit if it were not for the reservations of other requests, so that waiting for those may help.
+    /// Reservations can be too high: a write that is applied but not yet answered is also counted in <see cref="Used"/>, and a
+    /// transaction may take a branch that puts nothing.
     /// </summary>
     public bool MayGetRoomFor(Claim claim) => Reserved > 0 && Used + claim.Cost <= Role.Max;
 

@@ -4,8 +4,9 @@ using Quorate.Protocol;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// Limits the bytes under a prefix, with all revisions that are not compacted, because these fill the database too. Each change
-/// adds to the sum. A scan in the background finds it anew at first, and when it is needed after a compaction or a snapshot.
+/// Limits the bytes under a prefix. All revisions that are not compacted count, because they fill the database too. Each change
+/// is added to a running sum. A background scan computes the sum when it is first needed, and again after a compaction or a
+/// snapshot has made it outdated.
 /// </summary>
 internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner scans) : ActiveLimit(role)
 {
@@ -18,7 +19,10 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
     private Task _worthWaiting = Task.CompletedTask;
     private bool _isKnown;
 
-    /// <summary>The result of the last complete scan, and the changes between its revision and that of a running one.</summary>
+    /// <summary>
+    /// The bytes up to the revision of the latest scan. While that scan runs, this is an estimate: the result of the scan before
+    /// it, plus the changes since.
+    /// </summary>
     private long _older;
 
     /// <summary>The size of the changes after the revision of <see cref="_scan"/>.</summary>
@@ -56,7 +60,8 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
     {
         lock (_lock)
         {
-            // A revision is readable before it is reported here, so a scan that has just begun may include it.
+            // Skip a revision that the scan covers. A revision becomes readable before it is reported here, so a scan that has
+            // just begun may already include it.
             _newer += revision > (_scan?.Revision ?? 0) ? HistorySizeScan.SizeOf(change) : 0;
         }
     }
@@ -91,7 +96,8 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
             return 0;
         }
 
-        // With ignore_value, the key's value is stored once more. A write that is still on its way may replace it before that.
+        // With ignore_value, the key's current value is stored once more. A pending write may replace that value first, so assume
+        // at least the size of the largest pending one.
         return put.IgnoreValue
             ? Math.Max(HistorySizeScan.SizeOf(put.Key.Length, keyspace.ValueLengthOf(put.Key.Span)), _largestReserved)
             : HistorySizeScan.SizeOf(put.Key.Length, put.Value.Length);

@@ -42,7 +42,8 @@ internal sealed class KeyLimit(LimitRole role, Keyspace keyspace) : ActiveLimit(
             return true;
         }
 
-        // In this order, a key that is deleted in between counts twice. In the other order it would not count.
+        // Count the existing keys first, and then look for the request's new ones. A key that is deleted between the two steps is
+        // then counted twice, which errs on the safe side. In the other order it would not be counted at all.
         long occupied = keyspace.CountKeys(_range, _pending.Keys);
         return occupied + CostOfPuts(request, put => IsNew(put.Key) ? 1 : 0) <= Role.Max;
     }

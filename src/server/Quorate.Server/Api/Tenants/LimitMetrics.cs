@@ -5,7 +5,10 @@ namespace Quorate.Server.Api.Tenants;
 /// <summary>The metrics of limits. Only a limit that exists has series, so clients cannot add labels.</summary>
 internal static class LimitMetrics
 {
-    /// <summary>The most limits that can be set. Roles that were added directly can make more, but those get no series.</summary>
+    /// <summary>
+    /// The maximum number of limits that the limit service accepts. More can exist if somebody adds their roles directly, but
+    /// those get no metrics.
+    /// </summary>
     public const int MaxLimits = 1000;
 
     public static void Register(MetricRegistry registry, TenantLimits limits)

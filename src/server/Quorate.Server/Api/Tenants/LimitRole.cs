@@ -9,8 +9,9 @@ using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// How a limit is stored: as the name of a role without permissions, such as "quorate-limit:bytes=1000000:/team-a/". So every
-/// member replicates it, also one of Go etcd; snapshots contain it; only root can change it; and no range of keys meets it.
+/// How a limit is stored: as the name of a role without permissions, such as "quorate-limit:bytes=1000000:/team-a/". This way
+/// every member replicates it, even one that runs Go etcd, snapshots contain it, only root can change it, and it never shows up
+/// among the keys.
 /// </summary>
 /// <param name="Subject">A prefix of keys or the name of a user, depending on the kind.</param>
 internal sealed record LimitRole(Kind Kind, ByteString Subject, long Max)

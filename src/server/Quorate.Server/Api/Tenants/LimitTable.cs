@@ -106,7 +106,8 @@ internal sealed class LimitTable
     }
 
     /// <summary>
-    /// Finds the longest prefix of a key. Every prefix of the key is also a prefix of the last entry that is not above the key.
+    /// Finds the limit with the longest prefix of a key. A binary search finds the last prefix that does not sort after the key.
+    /// Every prefix of the key is also a prefix of that entry, so it is enough to follow the chain of its outer prefixes.
     /// </summary>
     private PrefixNode? Innermost(ReadOnlySpan<byte> key)
     {

@@ -5,7 +5,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api.Tenants;
 
-/// <summary>Runs the scans that measure prefixes in fair turns. Together they get the share of one caller.</summary>
+/// <summary>
+/// Runs the scans that measure the size of prefixes, in turns of the fair scheduler. All scans together get the processor share
+/// of one caller.
+/// </summary>
 internal sealed class ScanRunner(IMember member)
 {
     private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(1);

@@ -12,6 +12,12 @@ namespace Quorate.Server.Api.Tenants;
 /// Enforces the limits of users and prefixes on the calls that this member receives. It checks a request before it is proposed,
 /// so limits never change the effect of a log entry. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// Concurrent requests must not all see the same free room. So a request reserves its largest possible cost under a lock before
+/// it is proposed, and the reservation is released only when the write has been applied, and so counts as used, or has been
+/// refused. If its outcome is unknown, <c>UncertainWrites</c> keeps the reservation. Reservations are local to a member, so
+/// concurrent writes through several members can together exceed a limit.
+/// </remarks>
 internal sealed class TenantLimits
 {
     private readonly IMember _member;
@@ -68,7 +74,8 @@ internal sealed class TenantLimits
     private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, ICall? call,
         CancellationToken cancellation)
     {
-        // Otherwise a user could take up the room of another's prefix with writes that are denied later, and learn of its use.
+        // Check the permissions before reserving. Otherwise a user could fill the limit of another user's prefix with writes that
+        // are denied only later, and could learn its use from the refusals.
         if (!IsPermitted(request))
         {
             // This member's state may be outdated: the permission may just have been granted.
@@ -142,7 +149,10 @@ internal sealed class TenantLimits
     }
 
     /// <summary>Reserves room in all limits and returns null, or reserves nothing and returns a limit without room.</summary>
-    /// <param name="answered">The writes after which that limit may have room; null if the refusal is final.</param>
+    /// <param name="answered">
+    /// A task that completes when pending writes have been answered, after which the limit may have room; null if the refusal is
+    /// final.
+    /// </param>
     private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, Claim[] claims, out Task? answered)
     {
         answered = null;

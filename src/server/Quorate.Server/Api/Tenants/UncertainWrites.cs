@@ -3,7 +3,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// Keeps the room of writes whose outcome is unknown, until they are applied or can be taken for lost. It is thread-safe.
+/// Keeps the reservations of writes whose outcome is unknown, until the writes have been applied or can be assumed lost. It is
+/// thread-safe.
 /// </summary>
 /// <param name="release">Gives room back.</param>
 internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
@@ -14,7 +15,10 @@ internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
     private readonly List<Claim> _claims = [];
     private bool _isWaiting;
 
-    /// <summary>The claims of the current wait. They outlast a restart of the task.</summary>
+    /// <summary>
+    /// The claims that are being waited for now. They are kept in a field so that they are still released if the supervisor
+    /// restarts the task.
+    /// </summary>
     private Claim[]? _releasing;
 
     public void Add(Claim[] claims)
@@ -37,7 +41,8 @@ internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
     {
         while ((_releasing ??= Take()) is { } claims)
         {
-            // A barrier covers only committed entries. So once the cluster works, its log gets time to commit the rest.
+            // A read barrier covers only committed entries, and these writes may still be uncommitted in a log. So wait until the
+            // cluster works, give it a request timeout to commit them, and then catch up again.
             await PassBarrierAsync().ConfigureAwait(false);
             await Task.Delay(member.Options.RequestTimeout, member.Options.Time).ConfigureAwait(false);
             await PassBarrierAsync().ConfigureAwait(false);

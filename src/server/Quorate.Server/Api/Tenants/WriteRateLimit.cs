@@ -52,7 +52,7 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
 
     public override void Release(Claim claim)
     {
-        // Only time empties the bucket.
+        // Nothing to release: a write counts against the rate even after it is answered, and the bucket drains only with time.
     }
 
     protected override long CostOf(PutRequest put) => 1;

@@ -9,14 +9,20 @@ internal sealed class WritesInFlight
 
     public void Add() => _count++;
 
-    /// <summary>Returns what the caller must complete outside of its lock, if anything.</summary>
+    /// <summary>
+    /// Counts a response. If it is the last one that callers wait for, returns their completion source, which the caller must
+    /// complete outside its lock.
+    /// </summary>
     public TaskCompletionSource? Remove()
     {
         _count--;
         return _awaited > 0 && --_awaited == 0 ? _answered : null;
     }
 
-    /// <summary>Completes after as many responses as there were writes when the first caller came; null without writes.</summary>
+    /// <summary>
+    /// Returns a task that completes after as many responses as there were pending writes when the wait began; null if there are
+    /// none. Later callers share the same wait.
+    /// </summary>
     public Task? WhenAnswered(TaskCreationOptions options)
     {
         if (_awaited == 0)
