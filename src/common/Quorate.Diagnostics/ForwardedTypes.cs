@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using Quorate.Server.Hosting;
 
-// It was released in this assembly, where programs that were compiled then still look for it.
+// EtcdUrl has moved to another assembly. It was released in this one, where programs compiled against that release still look for
+// it.
 [assembly: TypeForwardedTo(typeof(EtcdUrl))]

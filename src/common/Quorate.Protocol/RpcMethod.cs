@@ -84,7 +84,8 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/quoratepb.Limits/LimitList", RpcEffect.Read, RpcRight.User, "/v3/limit/list") { CatchesUp = true },
         new("/quoratepb.Contacts/ContactList", RpcEffect.Read, RpcRight.Login) { OnLearners = true },
 
-        // Spares call it every few seconds. The changes that follow from it have records of their own.
+        // SpareOffer counts as a read, so that it is not audited: spares call it every few seconds, and the changes of membership
+        // that follow from it are recorded by themselves.
         new("/quoratepb.Contacts/SpareOffer", RpcEffect.Read, RpcRight.Root),
         new("/quoratepb.Contacts/Drain", RpcEffect.Admin, RpcRight.Root),
         new("/grpc.health.v1.Health/Check", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
@@ -92,7 +93,10 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/grpc.health.v1.Health/Watch", RpcEffect.Read, RpcRight.Anyone) { IsLasting = true, Inspects = true },
     }.ToDictionary(method => method.FullName);
 
-    /// <summary>The files of the methods that have paths. Loading them takes time, so a starting member does not ask.</summary>
+    /// <summary>
+    /// The protobuf descriptors of the methods that have HTTP paths. Loading them takes time, so a member does not read this
+    /// property during its start.
+    /// </summary>
     public static FileDescriptor[] Files =>
     [
         RpcReflection.Descriptor, Locks.LockReflection.Descriptor, Elections.ElectionReflection.Descriptor,
@@ -102,7 +106,9 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
     /// <summary>Whether learners serve it. Of ranges, they serve only serializable ones.</summary>
     public bool OnLearners { get; private init; }
 
-    /// <summary>Whether operators inspect a member with it, so that a member whose data has diverged still serves it.</summary>
+    /// <summary>
+    /// Whether operators use the method to inspect a member. A member whose data has diverged serves only these methods.
+    /// </summary>
     public bool Inspects { get; private init; }
 
     /// <summary>Whether the member applies all acknowledged writes before it checks the caller and runs the handler.</summary>

@@ -6,7 +6,7 @@ internal enum RpcRight
     /// <summary>A user with the root role, whose token is current.</summary>
     Root,
 
-    /// <summary>An existing user whose token is current. A JWT is not, once any user or role has changed.</summary>
+    /// <summary>An existing user whose token is current. A JWT stops being current as soon as any user or role changes.</summary>
     User,
 
     /// <summary>
@@ -16,8 +16,8 @@ internal enum RpcRight
     Login,
 
     /// <summary>
-    /// The keys, users or roles in each request decide. They are checked together with the token, when the request is read or
-    /// applied.
+    /// It depends on the keys, users or roles that each request names. They are checked together with the token, when the request
+    /// is read or applied.
     /// </summary>
     PerRequest,
 

@@ -17,15 +17,15 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     /// </summary>
     public const string Path = "/quorate/founding";
 
-    /// <summary>Empty from Quorate 0.3.0.</summary>
+    /// <summary>The member's peer URLs; empty if it runs Quorate 0.3.0, which does not report them.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
     /// <summary>What has kept the member from joining for some seconds, and the remedy; otherwise null.</summary>
     public string? Problem { get; init; }
 
     /// <summary>
-    /// Where the member has data that a new cluster would fence, and the remedy; otherwise null. Unlike an obstacle, it does not
-    /// prevent a recovery.
+    /// Describes other data that the member has and that a new cluster would fence off, and the remedy; null if there is none.
+    /// Unlike an <c>Obstacle</c>, such data does not prevent a recovery.
     /// </summary>
     public string? OtherData { get; init; }
 

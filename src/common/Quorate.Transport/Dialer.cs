@@ -53,7 +53,10 @@ internal sealed record Dialer
     private static EndPoint[] Candidates(IPAddress[] addresses, int port) =>
         [.. Interleave(addresses.SelectMany(Destinations)).Select(address => new IPEndPoint(address, port))];
 
-    /// <summary>People dial the wildcard address that a server listens on. It means this host, also on Windows.</summary>
+    /// <summary>
+    /// Replaces a wildcard address such as 0.0.0.0 by the loopback address. People often dial the address that a server listens
+    /// on. Linux takes it for this host, but Windows does not.
+    /// </summary>
     private static IPAddress[] Destinations(IPAddress address) => address switch
     {
         { IsIPv4MappedToIPv6: true } => [address.MapToIPv4()],
@@ -123,8 +126,8 @@ internal sealed record Dialer
 
             await Attempt(socket, place, cancellation).ConfigureAwait(false);
 
-            // The socket remembers this. An HTTP handler asks for it later, and would get a bare SocketException if the
-            // connection was reset by then.
+            // Read the remote address now, because the socket caches it. The HTTP handler asks for it later, and would otherwise
+            // get a bare SocketException if the connection had been reset by then.
             _ = socket.RemoteEndPoint;
             return socket;
         }

@@ -11,7 +11,10 @@ internal static class ForeignProse
     public static string? OfServerHandshake(Exception error) =>
         Says(error.GetBaseException(), "frame size") ? "tls: first record does not look like a TLS handshake" : null;
 
-    /// <summary>A member closes before its first HTTP/2 frame if it expects TLS, or refuses the client's certificate.</summary>
+    /// <summary>
+    /// Explains a connection that was closed before the first HTTP/2 frame. A member does that if it expects TLS, or refuses the
+    /// client's certificate.
+    /// </summary>
     public static string? OfHttp2Connection(Exception error) =>
         (error is ObjectDisposedException && Says(error, "Ssl"))
         || (error is HttpRequestException or IOException && Says(error, "HTTP/2 handshake"))

@@ -38,7 +38,8 @@ internal sealed unsafe partial class AppendedFile : IDisposable
 
         if (!OperatingSystem.IsLinux() && !Path.Exists(path))
         {
-            // On Apple's processors, .NET cannot pass the mode to a function with a variable number of arguments, such as open.
+            // Create the file through .NET first. The C function open takes the mode as a variadic argument, which .NET cannot
+            // pass on Apple's processors.
             var options = new FileStreamOptions { Mode = FileMode.OpenOrCreate, Access = FileAccess.Write };
             (options.Share, options.UnixCreateMode) = (FileShare.ReadWrite, mode);
             new FileStream(path, options).Dispose();
@@ -80,7 +81,9 @@ internal sealed unsafe partial class AppendedFile : IDisposable
         }
     }
 
-    /// <summary>Like <see cref="Write"/>, but leaves no part of the data in a file whose disk fills up.</summary>
+    /// <summary>
+    /// Like <see cref="Write"/>, but if the disk fills up halfway, it truncates the file again, so that no partial line remains.
+    /// </summary>
     public void WriteWhole(ReadOnlySpan<byte> data)
     {
         long before = Length;
@@ -114,7 +117,7 @@ internal sealed unsafe partial class AppendedFile : IDisposable
 
             if (written < 0 && Marshal.GetLastPInvokeError() == s_wouldBlock)
             {
-                // An inherited pipe can be non-blocking.
+                // An inherited pipe can be in non-blocking mode. It is full at the moment, so wait and try again.
                 Thread.Sleep(1);
             }
             else if (written < 0 && Marshal.GetLastPInvokeError() != Interrupted)

@@ -49,7 +49,9 @@ public sealed class EtcdLog : IDisposable
     /// <summary>The value of --log-outputs for the systemd journal.</summary>
     public const string Journal = "systemd/journal";
 
-    /// <summary>How long the slowest output has not accepted the present line; zero if none is being written.</summary>
+    /// <summary>
+    /// How long the slowest output has been blocked on the line that it is writing; zero if none is being written.
+    /// </summary>
     public TimeSpan LineDuration => _outputs.Select(output => output.LineDuration).DefaultIfEmpty().Max();
 
     /// <summary>The log for lines that are written before the settings are known.</summary>

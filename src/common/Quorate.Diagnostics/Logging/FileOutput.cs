@@ -15,7 +15,7 @@ internal sealed class FileOutput(string path) : ILogOutput
         }
         catch (IOException)
         {
-            // There is no other place to report it.
+            // The log itself has failed, so there is no place to report the error.
         }
     }
 

@@ -10,7 +10,7 @@ internal interface ILogOutput : IDisposable
     /// <param name="line">The line, including its line feed.</param>
     void Write(LogLevel level, byte[] line);
 
-    /// <summary>How long the output has not accepted the present line; zero if none is being written.</summary>
+    /// <summary>How long the output has been blocked on the line that it is writing; zero if none is being written.</summary>
     TimeSpan LineDuration => TimeSpan.Zero;
 
     /// <summary>Takes no more lines, and waits briefly for those that are queued. Returns false if some are left.</summary>

@@ -44,7 +44,7 @@ internal sealed class RotatingFileOutput : ILogOutput
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ObjectDisposedException)
         {
-            // There is no other place to report it.
+            // The log itself has failed, so there is no place to report the error.
         }
     }
 

@@ -11,7 +11,10 @@ public static class Secrets
 {
     private const string Hidden = "***";
 
-    /// <summary>A longer value of --cluster-secret is the content of the file, given by mistake.</summary>
+    /// <summary>
+    /// A value of --cluster-secret that is longer than this cannot be a path. It is probably the file's content, given by
+    /// mistake, and is hidden.
+    /// </summary>
     private const int MaxPathLength = 1024;
 
     /// <summary>Returns the command line's arguments without passwords.</summary>
@@ -23,7 +26,8 @@ public static class Secrets
             string argument = arguments[index];
             if (IsPem(argument))
             {
-                // Without quotes, a shell spreads the content of a file over all following arguments.
+                // Hide all the remaining arguments too. If the content of a key file was passed without quotes, the shell has
+                // split it into many of them.
                 return [.. shown[..index], Hidden];
             }
 

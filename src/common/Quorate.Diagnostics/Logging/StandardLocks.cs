@@ -1,8 +1,9 @@
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
-/// Keeps two logs from writing into each other's lines. The standard streams share a lock only if they lead to the same place, so
-/// that a stalled one does not block the other. Only Linux tells where they lead.
+/// The locks for writing to standard error and standard output, which keep the server's log and the audit log from interleaving
+/// their lines. The two streams share one lock only if they lead to the same file or pipe, so that otherwise a stalled one does
+/// not block the other. Only Linux reveals where they lead.
 /// </summary>
 internal static class StandardLocks
 {

@@ -15,7 +15,7 @@ internal sealed class StreamOutput(Stream stream, Lock gate) : ILogOutput
         }
         catch (IOException)
         {
-            // There is no other place to report it.
+            // The log itself has failed, so there is no place to report the error.
         }
     }
 

@@ -3,8 +3,9 @@ using System.Runtime.InteropServices;
 namespace Quorate.Diagnostics.Processes;
 
 /// <summary>
-/// Treats signals that the parent left ignored as Go does. A script starts its background jobs with SIGINT ignored, and .NET
-/// never handles such a signal. In Go it stays ignored only until the program asks for it, and SIGTERM is never ignored.
+/// Handles signals that the parent process left ignored in the way that Go programs do. A shell script starts its background jobs
+/// with SIGINT ignored, and .NET never handles a signal that was ignored at the start. In Go, SIGINT stays ignored only until the
+/// program registers a handler, and SIGTERM is never ignored.
 /// </summary>
 internal static partial class InheritedSignals
 {
@@ -21,7 +22,10 @@ internal static partial class InheritedSignals
     /// <summary>The runtime's action for SIGINT, and the registration that keeps it valid.</summary>
     private static (nint[] Action, PosixSignalRegistration Registration)? s_interrupt;
 
-    /// <summary>Must precede any use of the console or of signals: .NET looks at the inherited actions only once.</summary>
+    /// <summary>
+    /// Resets an ignored SIGTERM, and lets .NET install its handler for an ignored SIGINT, which is saved for later. It must be
+    /// called before any use of the console or of signals, because .NET looks at the inherited actions only once.
+    /// </summary>
     public static void Prepare()
     {
         if (ActionOf(Terminate)[0] == Ignore)
@@ -48,8 +52,9 @@ internal static partial class InheritedSignals
     }
 
     /// <summary>
-    /// Leaves ended children to waitpid. If SIGCHLD is ignored, or in process 1, the kernel or .NET would discard their status.
-    /// .NET's Process cannot wait for a child afterwards.
+    /// Resets SIGCHLD to its default action, so that waitpid can get the exit status of child processes. If the signal is
+    /// ignored, or in process 1, the kernel or .NET would discard that status. .NET's Process class cannot wait for a child
+    /// afterwards.
     /// </summary>
     public static void KeepChildStatus() => _ = SetHandler(OperatingSystem.IsLinux() ? ChildOnLinux : ChildOnMacOS, Default);
 

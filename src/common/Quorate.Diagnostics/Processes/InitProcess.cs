@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Quorate.Diagnostics.Processes;
 
 /// <summary>
-/// Linux takes no default action on a signal to process 1. Without a substitute, the command of a container would ignore Ctrl-C
-/// and SIGTERM, and be killed after the grace period.
+/// Makes process 1 exit on the signals that would end any other process. Linux applies no default action to signals for process
+/// 1, so the command of a container would otherwise ignore Ctrl-C and SIGTERM, and be killed after the grace period.
 /// </summary>
 internal static partial class InitProcess
 {
@@ -12,7 +12,10 @@ internal static partial class InitProcess
 
     private static readonly List<PosixSignalRegistration> s_registrations = [];
 
-    /// <summary>Must precede the program's own handlers: .NET calls the newest first, so these can still cancel.</summary>
+    /// <summary>
+    /// Registers the handlers that exit. It must be called before the program registers its own: .NET calls the newest handler
+    /// first, so the program's handlers can then still cancel the exit.
+    /// </summary>
     public static void ExitOnUnhandledSignals()
     {
         if (Environment.ProcessId == 1)

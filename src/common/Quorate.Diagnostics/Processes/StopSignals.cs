@@ -33,14 +33,14 @@ internal sealed class StopSignals : IDisposable
 
     public void Dispose()
     {
-        // On Windows, removing a handler waits for the one that is running.
+        // On Windows, removing a handler waits until a running one returns. HandleLastEvent never does, so that would hang.
         if (!_isBlockingHandler)
         {
             _registrations.ForEach(registration => registration.Dispose());
         }
     }
 
-    /// <summary>Returns whether the program wants to end by itself.</summary>
+    /// <summary>Passes a signal to the program's handler. Returns true if the program wants to shut down by itself.</summary>
     private bool Report(PosixSignal signal)
     {
         var context = new PosixSignalContext(signal);
@@ -48,7 +48,10 @@ internal sealed class StopSignals : IDisposable
         return context.Cancel;
     }
 
-    /// <summary>Windows ends the process when this handler returns, or after a few seconds.</summary>
+    /// <summary>
+    /// Handles an event after which Windows ends the process as soon as this handler returns, or at the latest after a few
+    /// seconds. So it blocks, to give the program that time for an orderly stop.
+    /// </summary>
     private void HandleLastEvent(PosixSignalContext context)
     {
         _isBlockingHandler = true;

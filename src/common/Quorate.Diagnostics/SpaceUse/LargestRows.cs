@@ -7,7 +7,10 @@ internal sealed class LargestRows(int limit)
 {
     private readonly PriorityQueue<Entry, Entry> _smallestFirst = new(Comparer<Entry>.Create(Compare));
 
-    /// <param name="start">The bytes of all keys before the row's first. It orders the rows, and shows how they nest.</param>
+    /// <param name="start">
+    /// The total size of all keys that sort before the row's first key. Together with the row's own size it forms an interval,
+    /// which orders the rows and shows how they nest.
+    /// </param>
     public void Offer(ReadOnlySpan<byte> name, Footprint size, long start)
     {
         if (_smallestFirst.Count == limit)

@@ -4,8 +4,8 @@ using Quorate.Protocol.SpaceUse;
 namespace Quorate.Diagnostics.SpaceUse;
 
 /// <summary>
-/// Finds the largest prefixes and keys. The keys arrive in order, so the sum of a prefix is final as soon as a key lacks it. That
-/// makes the result exact, with memory only for the last key and the rows to return.
+/// Finds the largest prefixes and keys. The keys arrive in order, so the sum of a prefix is final as soon as a key without that
+/// prefix arrives. The result is therefore exact, although only the last key and the rows to return are kept in memory.
 /// </summary>
 internal sealed class SpaceTally
 {
@@ -20,7 +20,9 @@ internal sealed class SpaceTally
     private readonly LargestRows _prefixes;
     private readonly LargestRows _keys;
 
-    /// <summary>The prefixes of the last key, each with the total before its first key.</summary>
+    /// <summary>
+    /// A stack of the last key's prefixes, each with the value that the running total had before its first key.
+    /// </summary>
     private readonly (int Length, Footprint Before)[] _open;
     private int _openCount;
     private ReadOnlyMemory<byte> _lastKey;
@@ -86,7 +88,8 @@ internal sealed class SpaceTally
             (int length, Footprint before) = _open[--_openCount];
             Footprint size = _total - before;
 
-            // Otherwise its only child stands for it.
+            // List a prefix only if it is larger than the longer prefix inside it. Otherwise both rows would describe the same
+            // keys.
             if (size.Bytes > childBytes)
             {
                 _prefixes.Offer(_lastKey.Span[..length], size, before.Bytes);

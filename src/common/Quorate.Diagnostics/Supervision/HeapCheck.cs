@@ -3,19 +3,23 @@ using System.Diagnostics;
 namespace Quorate.Diagnostics.Supervision;
 
 /// <summary>
-/// Notices a heap that is so full that the process does nothing but collect garbage. A refused request causes that only briefly,
-/// because it frees its memory. One thread calls it at intervals. It allocates nothing, because that could then wait forever.
+/// Detects a heap that is so full that the process does nothing but collect garbage. One oversized request causes that only
+/// briefly, because its memory is freed when it is refused, so the state must last to count. One thread calls this class at
+/// intervals. It allocates nothing, because on such a heap an allocation could wait forever.
 /// </summary>
 internal sealed class HeapCheck
 {
-    /// <summary>A few long collections only mean a large heap, or a busy or suspended host.</summary>
+    /// <summary>
+    /// The number of full collections in a row after which the heap counts as full. A few long ones may only mean a large heap,
+    /// or a busy or suspended host.
+    /// </summary>
     private const int FutileCollections = 15;
 
     private const double FutileShare = 0.9;
 
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(3.5);
 
-    /// <summary>The last sample up to which the process had time for its work.</summary>
+    /// <summary>The last sample at which the process was still doing useful work, and not only collecting garbage.</summary>
     private Sample _working;
 
     public bool StaysFull() =>

@@ -14,10 +14,16 @@ internal static unsafe partial class LastLine
     private const int MaxName = 64;
     private const short Writable = 4;
 
-    /// <summary>The first call of a native function allocates, to find it.</summary>
+    /// <summary>
+    /// The C function _exit. It is resolved in advance, because the first call of an imported function allocates memory to look
+    /// it up.
+    /// </summary>
     private static delegate* unmanaged<int, void> s_exit;
 
-    /// <summary>Runs everything once while there is memory.</summary>
+    /// <summary>
+    /// Runs the code that writes the line once, without output, so that everything it needs is initialised while there is still
+    /// memory.
+    /// </summary>
     public static void Prepare()
     {
         if (!OperatingSystem.IsWindows())
@@ -73,7 +79,10 @@ internal static unsafe partial class LastLine
         return length;
     }
 
-    /// <summary>A pipe that nobody reads must not keep the process alive.</summary>
+    /// <summary>
+    /// Whether standard error can be written without blocking. A write to a full pipe that nobody reads would keep the process
+    /// from exiting.
+    /// </summary>
     private static bool IsWritable()
     {
         var request = new PollRequest(StandardError, Writable, 0);

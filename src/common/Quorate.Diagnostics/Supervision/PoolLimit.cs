@@ -1,15 +1,19 @@
 namespace Quorate.Diagnostics.Supervision;
 
 /// <summary>
-/// Keeps .NET's thread pool from asking for a thread that the system would refuse, as at a container's pids limit. The pool would
-/// abort the process, or count on a worker that does not exist. So it is limited to the workers that it has, and gets more only
-/// after trial threads have started. The executables set ThreadsToKeepAlive, so workers never end.
+/// Keeps .NET's thread pool from requesting a thread that the system would refuse, as it does at a container's pids limit. The
+/// pool would then abort the process, or count on a worker that does not exist. So its maximum is set to the workers that it
+/// already has, and is raised only after trial threads have shown that more can start. The executables set ThreadsToKeepAlive, so
+/// workers never end.
 /// </summary>
 internal static class PoolLimit
 {
     private const int MostAtStart = 4;
 
-    /// <summary>The workers beyond the processors, for calls that wait for a file. The pool also grows by this many.</summary>
+    /// <summary>
+    /// The number of workers beyond one for each processor, for calls that block on a file. The pool also grows in steps of this
+    /// size.
+    /// </summary>
     private const int Spare = 2;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
@@ -24,7 +28,8 @@ internal static class PoolLimit
             return;
         }
 
-        // Each item holds its worker until all have one.
+        // Queue one work item for each worker, and let each block until all are running. That forces the pool to start all
+        // workers now.
         var all = new Barrier(count + 1);
         new Thread(() => Run(all, count)) { Name = "pool-limit", IsBackground = true }.UnsafeStart();
         for (int worker = 0; worker < count; worker++)
@@ -64,13 +69,17 @@ internal static class PoolLimit
         SetLimits(workers + Spare, workers + Spare);
         SpinWait.SpinUntil(() => ThreadPool.ThreadCount >= workers + Spare, s_moment);
 
-        // This lets the new workers sleep until the pool wants them. Otherwise a busy process would grow in every round.
+        // Lower the limits again, so that the new workers sleep until the pool wants them. Otherwise a process that is merely
+        // busy would occupy them at once, and grow again in every round.
         LimitTo(workers);
     }
 
     private static void LimitTo(int workers) => SetLimits(Math.Min(Environment.ProcessorCount, workers), workers);
 
-    /// <summary>The minimum must never exceed the maximum, whichever way they move.</summary>
+    /// <summary>
+    /// Sets both limits of the pool. .NET refuses a minimum above the maximum, so the minimum is set before and after the
+    /// maximum, which works whether the limits rise or fall.
+    /// </summary>
     private static bool SetLimits(int least, int most)
     {
         ThreadPool.SetMinThreads(least, 1);

@@ -12,7 +12,10 @@ internal sealed class ProcessGuard
     private const string MemoryRemedy = "raise the memory limit; see docs/operations/runbooks/full-memory.md";
     private const string ThreadRemedy = "raise the limit of threads (pids limit, TasksMax, ulimit -u), or that of memory";
 
-    /// <summary>Deadlines are counted in ticks, so that a suspended process does not miss them.</summary>
+    /// <summary>
+    /// The interval of the guard's thread. Deadlines are counted in these ticks and not by a clock, so that time in which the
+    /// process was suspended does not count against them.
+    /// </summary>
     private const int TickMilliseconds = 500;
 
     /// <summary>The time for writing the last line through the log.</summary>
@@ -55,14 +58,18 @@ internal sealed class ProcessGuard
         PoolLimit.Start();
     }
 
-    /// <summary>Ends the process unless the orderly stop after a failure does that in time.</summary>
+    /// <summary>
+    /// Starts the deadline for the orderly stop after a failure. If the process is still running then, the guard ends it.
+    /// </summary>
     public void ExpectExit(string task)
     {
         _task = task;
         Volatile.Write(ref _stopDeadline, Volatile.Read(ref _ticks) + StopTicks);
     }
 
-    /// <summary>Records that the failed member has stopped, and that the process starts another.</summary>
+    /// <summary>
+    /// Cancels that deadline, because the failed member has stopped and the process goes on to start another one.
+    /// </summary>
     public void Resume() => Volatile.Write(ref _stopDeadline, int.MaxValue);
 
     /// <summary>Logs the error and ends the process. It never returns.</summary>
@@ -92,13 +99,16 @@ internal sealed class ProcessGuard
         }
         catch (Exception)
         {
-            // The next line needs neither memory nor the log.
+            // Logging has failed. The fallback below needs neither memory nor the log.
         }
 
         LastLine.WriteAndExit(task, _isOutOfMemory);
     }
 
-    /// <summary>It must neither allocate nor wait for another thread.</summary>
+    /// <summary>
+    /// The guard's thread, which ends the process when a deadline has passed or the heap stays full. It must neither allocate nor
+    /// wait for another thread, because it has to work when those are stuck.
+    /// </summary>
     private void Watch()
     {
         while (Interlocked.Increment(ref _ticks) <= Math.Min(Volatile.Read(ref _stopDeadline), Volatile.Read(ref _exitDeadline)))

@@ -22,7 +22,10 @@ internal sealed class Supervisor
     private readonly Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? _log;
     private readonly TimeProvider _time;
 
-    /// <summary>Repeats a notification for which there was no memory. It exists in advance for the same reason.</summary>
+    /// <summary>
+    /// A timer that repeats the notification of the owner if that failed for lack of memory. It is created in advance, because
+    /// there would be no memory for it then.
+    /// </summary>
     private readonly Timer _retry;
 
     private volatile Action<string, Exception>? _end;
@@ -35,7 +38,7 @@ internal sealed class Supervisor
         _retry = new Timer(_ => Notify());
     }
 
-    /// <summary>For parts that run without a member. It logs to standard error.</summary>
+    /// <summary>The supervisor for code that runs outside a member. It logs to standard error.</summary>
     public static Supervisor Default => field ??= ForProcess(EtcdLog.Default);
 
     /// <summary>Creates the supervisor of a program that has no files to close before it exits.</summary>
@@ -50,7 +53,10 @@ internal sealed class Supervisor
         return supervisor;
     }
 
-    /// <summary>Sets the action that ends the owner. It also gets an earlier failure, and may be called more than once.</summary>
+    /// <summary>
+    /// Sets the action that ends the owner after an essential task has failed. If one has failed already, the action is called at
+    /// once. It may be called more than once.
+    /// </summary>
     public void EndWith(Action<string, Exception> end)
     {
         _end = end;
@@ -62,10 +68,14 @@ internal sealed class Supervisor
         registry.Counters("quorate_task_failures_total", "Unexpected errors of background tasks.", ["task"],
             () => _failures.Select(each => ((string[])[each.Key], (double)each.Value.Count)));
 
-    /// <summary>Observes a task whose state cannot be trusted after a failure.</summary>
+    /// <summary>
+    /// Observes an essential task, one whose state cannot be trusted after a failure. If it fails, the owner ends.
+    /// </summary>
     public void Require(string name, Task task) => _ = ObserveAsync(name, task, isEssential: true);
 
-    /// <summary>Observes work that is done once, or that its owner repeats. Cancellation is no failure.</summary>
+    /// <summary>
+    /// Observes a task that runs once, or that its owner repeats. A failure is logged and counted; a cancellation is ignored.
+    /// </summary>
     public void Observe(string name, Task task) => _ = ObserveAsync(name, task, isEssential: false);
 
     /// <summary>Starts a loop, and starts it again after each failure, until it returns or is stopped.</summary>
@@ -86,7 +96,7 @@ internal sealed class Supervisor
             }
             catch (Exception) when (stop.IsCancellationRequested)
             {
-                // The owner is closing what the loop uses.
+                // Errors during a stop are expected, because the owner is closing the resources that the loop uses.
             }
             catch (Exception error) when (hasStarted)
             {
@@ -122,7 +132,7 @@ internal sealed class Supervisor
     {
         if (error is OutOfMemoryException)
         {
-            // An orderly stop needs memory, and a crash loses nothing.
+            // Exit at once. An orderly stop would need memory, and a crash loses no acknowledged write.
             ProcessGuard.Current?.Exit(name, error);
         }
 

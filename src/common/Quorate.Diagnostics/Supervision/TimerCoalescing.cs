@@ -1,8 +1,8 @@
 namespace Quorate.Diagnostics.Supervision;
 
 /// <summary>
-/// Lets the periodic checks of a process run at the same moment of each second. Waking the timer thread and the thread pool costs
-/// an idle member more than the checks do.
+/// Aligns the periodic checks of a process to the same moment of each second, so that they share one wake-up. Waking the timer
+/// thread and the thread pool costs an idle member more than the checks themselves.
 /// </summary>
 internal static class TimerCoalescing
 {
@@ -15,7 +15,7 @@ internal static class TimerCoalescing
     public static TimeSpan Coalesce(this TimeProvider time, TimeSpan delay) =>
         time == TimeProvider.System ? EndOnSecond(Environment.TickCount64 + s_phase, delay) : delay;
 
-    /// <param name="now">In milliseconds.</param>
+    /// <param name="now">The current time in milliseconds, shifted by the phase of this process.</param>
     internal static TimeSpan EndOnSecond(long now, TimeSpan delay) => delay.TotalMilliseconds < Second ? delay
         : TimeSpan.FromMilliseconds(((now + (long)delay.TotalMilliseconds + (Second / 2)) / Second * Second) - now);
 }

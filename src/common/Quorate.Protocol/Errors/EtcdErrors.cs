@@ -9,7 +9,10 @@ public static class EtcdErrors
 {
     internal const string SpaceWaitText = "the member waits for free disk space";
 
-    /// <summary>Ends the text for a rate limit. Unlike the other limits, it allows the same call a moment later.</summary>
+    /// <summary>
+    /// The last words of the error for an exceeded rate limit. Clients recognise it by them, because unlike the other limits, it
+    /// allows the same call a moment later.
+    /// </summary>
     internal const string RateUnit = "writes per second";
 
     /// <summary>A member adds a colon and the limit to this text.</summary>
@@ -331,7 +334,10 @@ public static class EtcdErrors
     internal static bool IsOutOfSpace(EtcdException error) =>
         error.Kind == EtcdErrorKind.NoLeader && error.Advice?.StartsWith(SpaceWaitText, StringComparison.Ordinal) == true;
 
-    /// <summary>gRPC has texts for sending, receiving and decompressing a message, and adds the sizes to them.</summary>
+    /// <summary>
+    /// Whether a text is one of gRPC's errors about a message that is too large. There are different ones for sending, receiving
+    /// and decompressing, and they contain the sizes, so they cannot be compared exactly.
+    /// </summary>
     private static bool IsAboutMessageSize(string text) =>
         (text.StartsWith("grpc: ", StringComparison.Ordinal) || text.StartsWith("trying to send ", StringComparison.Ordinal))
         && text.Contains(" larger than max", StringComparison.Ordinal);

@@ -72,7 +72,7 @@ public static class Durations
     {
         if (text.Split(':') is [var first, _, ..] parts)
         {
-            // TimeSpan takes 1:30 for 90 minutes, and 24:00:00 for 24 days.
+            // Refuse the forms that TimeSpan reads in a surprising way: it takes 1:30 for 90 minutes, and 24:00:00 for 24 days.
             return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out value)
                 && (first.Contains('.', StringComparison.Ordinal) || parts.Length == 4 || (parts.Length == 3 && value.Days == 0));
         }

@@ -2,7 +2,10 @@ using System.Globalization;
 
 namespace Quorate.Protocol.GoSyntax;
 
-/// <summary>What an integer flag of etcd counts. Such a flag also takes a size or a duration: 8GB, 500ms.</summary>
+/// <summary>
+/// The unit of one of etcd's integer flags, such as bytes or milliseconds. With it, the flag also accepts a size or a duration,
+/// such as 8GB or 500ms.
+/// </summary>
 internal sealed class NumberUnit
 {
     public static readonly NumberUnit Bytes = new("bytes, or a size such as 8GB or 512MiB", Sizes.Parse, 1);

@@ -28,6 +28,9 @@ internal static class Sizes
         return number <= long.MaxValue ? (long)number : null;
     }
 
-    /// <summary>In much of the world, the point in 1.000 or 12.500 separates thousands.</summary>
+    /// <summary>
+    /// Whether a number such as 1.000 or 12.500 is ambiguous, and so refused. In much of the world, that point separates
+    /// thousands.
+    /// </summary>
     private static bool IsAmbiguous(string number) => number is [not '0', .., '.', _, _, _] and { Length: <= 7 };
 }

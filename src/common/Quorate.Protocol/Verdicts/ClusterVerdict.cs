@@ -49,8 +49,9 @@ public sealed class ClusterVerdict
     };
 
     /// <summary>
-    /// Whether writes do not complete in spite of a leader. If that one does not report its progress, as Go etcd does not, the
-    /// followers show it. Voters that only fail to apply entries still acknowledge them.
+    /// Whether writes do not complete although there is a leader. Normally the leader reports that it cannot commit. A leader
+    /// that runs Go etcd reports nothing, so the followers' reports count if too few voters are up for a quorum. Voters that only
+    /// fail to apply entries still acknowledge them, so that stalls the cluster only if no voter is left that keeps up.
     /// </summary>
     internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
         && ((member.Report.IsCommitStalled && (member.IsLeader || VotersUp < Quorum))
@@ -60,10 +61,15 @@ public sealed class ClusterVerdict
 
     public override string ToString() => Summary;
 
-    /// <summary>How many voters are known to be up beyond the quorum, once a voter is removed.</summary>
+    /// <summary>
+    /// Returns by how many the voters that are up would exceed the quorum if this voter were removed; negative if they would be
+    /// too few.
+    /// </summary>
     internal int SpareWithout(MemberObservation voter) => VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Voters - 1);
 
-    /// <summary>Returns a copy with further concerns, which only its observer has.</summary>
+    /// <summary>
+    /// Returns a copy with additional concerns that only the observer can know, such as those about its own endpoints.
+    /// </summary>
     internal ClusterVerdict With(IEnumerable<Concern> concerns)
     {
         var copy = (ClusterVerdict)MemberwiseClone();

@@ -9,7 +9,9 @@ namespace Quorate;
 /// <param name="Command">The command that the text leads to; null if there is none.</param>
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
-    /// <summary>The words by which a <see cref="ConcernKind.MemoryLow"/> says that it is the cause of an alarm.</summary>
+    /// <summary>
+    /// A phrase that the text of a <see cref="ConcernKind.MemoryLow"/> contains if full memory is the cause of the NOSPACE alarm.
+    /// </summary>
     internal const string FullMemory = "fill the memory";
 
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>

@@ -42,7 +42,7 @@ internal static class ConcernFinder
             found.Add(rotation);
         }
 
-        // The remaining advice changes the membership, which needs a commit.
+        // The advice below is to change the membership, which is impossible while the cluster cannot commit.
         if (cluster.FailureTolerance < 0)
         {
             return found;
@@ -77,7 +77,10 @@ internal static class ConcernFinder
         return found;
     }
 
-    /// <summary>Both ends report a link. It is shown once, as a concern about the end that has more slow links.</summary>
+    /// <summary>
+    /// Returns one concern for each slow link. Both ends report it, so the report that is kept is the one that blames the member
+    /// with more slow links, which is the likelier cause.
+    /// </summary>
     private static IEnumerable<Concern> SlowLinks(ClusterVerdict cluster)
     {
         (ulong From, ulong To, Concern Concern)[] links = [.. cluster.Members.SelectMany(member => member.Findings
@@ -98,7 +101,8 @@ internal static class ConcernFinder
 
         string fault = $"The cluster needs {cluster.Quorum} of its {voters.Length} voters. Start the missing ones";
 
-        // In Go etcd, the flag drops the writes of whose commit the member has not learned. So it must have been the only leader.
+        // In Go etcd, --force-new-cluster drops the entries that the member does not know to be committed. So it is advised only
+        // if the other voter has never started: this member has then been the only leader, and knows every commit.
         return voters.Length == 2 && voters.Any(voter => voter.Condition == MemberCondition.Unstarted)
             && voters.FirstOrDefault(voter => voter.IsUp) is { } last
             ? new Concern(ConcernKind.NoQuorum, 0, $"{fault}. If the other one is gone for good, restart {last.Label} once with "
@@ -113,7 +117,8 @@ internal static class ConcernFinder
         bool hasOtherData = cluster.Members.SelectMany(each => each.Findings)
             .Any(each => each.Kind == ConcernKind.OtherCluster && each.MemberId == member.Id);
 
-        // A learner publishes itself only when it has caught up, which can take minutes.
+        // A learner publishes its name and client URLs only when it has caught up, which can take minutes. Until then it looks as
+        // if it had never started.
         bool mayBeJoining = member is { IsLearner: true, Condition: MemberCondition.Unstarted };
         Contact? dial = cluster.Members.SelectMany(each => each.Report.Contacts)
             .Where(each => each.MemberId == member.Id && each.DialError.Length > 0)
@@ -155,7 +160,10 @@ internal static class ConcernFinder
     private static string VerbFor(MemberObservation member) =>
         member.Condition == MemberCondition.Unstarted || member.IsLearner ? "remove" : "replace";
 
-    /// <summary>Members choose their names and URLs, so a command contains them only if they mean nothing to a shell.</summary>
+    /// <summary>
+    /// Whether a word is safe to put into a suggested shell command. Members choose their own names and URLs, which could contain
+    /// characters that a shell would interpret.
+    /// </summary>
     private static bool IsPlain(string word) => word.Length > 0 && char.IsAsciiLetterOrDigit(word[0])
         && word.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '/');
 

@@ -50,10 +50,13 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
 
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 
-    /// <summary>Without a report, it is the zone that its peers remember.</summary>
+    /// <summary>The member's zone: from its own report, or else the one that its peers remember for it.</summary>
     internal string Zone { get => Report.Zone.Length > 0 ? Report.Zone : field; init; } = "";
 
-    /// <summary>Passes what is known about the member on to a client.</summary>
+    /// <summary>
+    /// Copies this observation into an entry of the contact list, so that a client learns about a member that it cannot reach
+    /// itself.
+    /// </summary>
     internal void AddTo(Contact contact)
     {
         contact.IsBehind = Condition == MemberCondition.Behind;
@@ -65,7 +68,8 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
     internal MemberObservation With(ContactListResponse? report) => report is null ? this : this with
     {
-        // A leader that cannot commit is ahead of the others.
+        // A follower that sees no commits is behind. A leader that cannot commit is not, because it is ahead of the others; that
+        // is reported as a stalled cluster instead.
         Condition = IsUp && (report.IsApplyStalled || (report.IsCommitStalled && !IsLeader)) ? MemberCondition.Behind : Condition,
         HasDiverged = report.HasDiverged,
         Quota = report.Quota != 0 ? report.Quota : Quota,

@@ -3,8 +3,9 @@ using System.Globalization;
 namespace Quorate.Protocol.Verdicts;
 
 /// <summary>
-/// How a pause of the spares is stored: as a role without permissions, whose name has the end in Unix seconds. So Go members
-/// replicate it, only root can change it, and a full database does not refuse it.
+/// How a pause of automatic replacement by spares is stored: as a role without permissions, whose name contains the end of the
+/// pause in Unix seconds. This way members that run Go etcd replicate it, only root can change it, and it can be stored even when
+/// the database is full.
 /// </summary>
 internal static class PauseRole
 {

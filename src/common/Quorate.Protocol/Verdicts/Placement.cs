@@ -3,14 +3,19 @@ namespace Quorate.Protocol.Verdicts;
 /// <summary>The zones, priorities, spares and automatic changes of a cluster, from the reports of its members.</summary>
 internal sealed class Placement(ClusterVerdict cluster)
 {
-    /// <summary>The obstacle of a spare that waits to be destroyed.</summary>
+    /// <summary>
+    /// The value of <c>Spare.Obstacle</c> for a process that was drained, and only waits for its machine to be shut down.
+    /// </summary>
     public const string Drained = "it is drained until it restarts";
 
     private const int MaxChanges = 6;
 
     public long PauseMs => cluster.Members.Where(member => member.IsUp).Select(member => member.Report.PauseMs).Append(0).Max();
 
-    /// <summary>A report may still list a spare that has just become a member.</summary>
+    /// <summary>
+    /// The spares that the members report. Those that have just become members are left out, because a report may still list
+    /// them.
+    /// </summary>
     public Spare[] Spares =>
     [
         .. cluster.Members.SelectMany(member => member.Report.Spares).DistinctBy(spare => spare.PeerUrls.FirstOrDefault())
@@ -18,7 +23,7 @@ internal sealed class Placement(ClusterVerdict cluster)
             .OrderBy(spare => spare.Name, StringComparer.Ordinal),
     ];
 
-    /// <summary>The latest ones, oldest first.</summary>
+    /// <summary>The latest automatic changes that the members report, oldest first.</summary>
     public AutomaticChange[] Changes => [.. cluster.Members.SelectMany(member => member.Report.Changes)
         .OrderByDescending(change => change.AgeMs).TakeLast(MaxChanges)];
 
@@ -48,7 +53,7 @@ internal sealed class Placement(ClusterVerdict cluster)
 
     public static string Printable(string text) => string.Concat(text.Where(letter => !char.IsControl(letter)));
 
-    /// <summary>Returns the sentences that belong beside the verdict: what keeps spares from their work.</summary>
+    /// <summary>Returns sentences to show with the verdict, about what keeps spares from replacing a voter.</summary>
     public IEnumerable<string> DescribeObstacles()
     {
         if (PauseMs > 0)
@@ -67,10 +72,15 @@ internal sealed class Placement(ClusterVerdict cluster)
     public IEnumerable<string> DescribeChanges() =>
         Changes.Select(change => Printable($"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}."));
 
-    /// <summary>Returns sentences for people; none for a cluster that uses none of this.</summary>
+    /// <summary>
+    /// Returns sentences about zones, leader priorities, spares and automatic changes; none if the cluster uses none of them.
+    /// </summary>
     public IEnumerable<string> Describe() => Sentences().Select(Printable).Concat(DescribeChanges());
 
-    /// <summary>While a voter is down, the spread is not what needs attention.</summary>
+    /// <summary>
+    /// Returns a concern if the loss of one zone would cost the quorum. It is not raised while a voter is down, because that
+    /// voter, and not the distribution over zones, then needs attention.
+    /// </summary>
     public Concern? FindConcern() => CriticalZones is [_, ..] zones && cluster.VotersUp == cluster.Voters && cluster.Voters > 2
         ? new Concern(ConcernKind.ZoneCritical, 0, Printable($"Too many voters are in zone {string.Join(" and ", zones)}. "
             + "Spread them over at least three zones, by replacing one at a time"))

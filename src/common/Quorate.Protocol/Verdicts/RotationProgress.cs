@@ -3,7 +3,10 @@ namespace Quorate.Protocol.Verdicts;
 /// <summary>Finds the next step in the rotation of a cluster secret from what the members report.</summary>
 internal static class RotationProgress
 {
-    /// <summary>Returns null if no rotation is under way. The concern has a command once the previous CAs can go.</summary>
+    /// <summary>
+    /// Returns the next step as a concern; null if no rotation is under way. The concern includes a command once the previous CAs
+    /// can be retired.
+    /// </summary>
     public static Concern? Find(IReadOnlyList<MemberObservation> members)
     {
         MemberObservation[] holders = [.. members.Where(member => member.Secret is not null)];
@@ -17,7 +20,8 @@ internal static class RotationProgress
             (member.Secret!.Fingerprint, member.Secret.TrustsPrevious) != (latest.Fingerprint, latest.TrustsPrevious));
         if (lacking.Length > 0)
         {
-            // Open connections hide that the next ones will be refused.
+            // Check whether a member's secret is too old to be trusted by the latest. The cluster may still look healthy then,
+            // because open connections keep working, but new ones will be refused.
             bool isCutOff = lacking.Any(member => member.Secret!.Fingerprint != latest.Fingerprint
                 && (!latest.TrustsPrevious || member.Secret.Generation < latest.Generation - 1));
             return new Concern(isCutOff ? ConcernKind.SecretMismatch : ConcernKind.SecretRotation, 0,
@@ -44,7 +48,8 @@ internal static class RotationProgress
                 $"The previous CAs have to stay while it is unknown whether the latest secret is on {Labels(absent)}");
         }
 
-        // Go etcd reloads its certificate but not its CAs, so even a new certificate proves nothing.
+        // Members that report no secret, such as Go etcd, may not trust the new CAs yet. Go etcd reloads its certificate but not
+        // its CAs, so even a new certificate would not prove that it does.
         if (members.Where(member => member.Secret is null).ToArray() is [_, ..] others)
         {
             return new Concern(ConcernKind.SecretRotation, 0, $"It is unknown which CAs are trusted by {Labels(others)}. Once "

@@ -4,8 +4,9 @@ namespace Quorate.Protocol.Verdicts;
 internal static class Tolerance
 {
     /// <summary>
-    /// A voter that reaches n more voters than a quorum can still lead after n others have failed. So the cluster survives any n
-    /// failures if it has more than n such voters.
+    /// Returns the largest number of voters that can fail, whichever they are, without the cluster losing its ability to elect a
+    /// leader. A voter that is connected to n more voters than a quorum can still lead after n others have failed. If more than n
+    /// voters are that well connected, one of them is left after any n failures.
     /// </summary>
     public static int Of(ClusterVerdict cluster)
     {

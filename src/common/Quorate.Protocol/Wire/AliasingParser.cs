@@ -47,7 +47,10 @@ internal static class AliasingParser
         return message;
     }
 
-    /// <summary>Nested transactions are left to the library, which limits their depth.</summary>
+    /// <summary>
+    /// Merges a large field without copying it, if it leads to the value of a put; otherwise returns false. Nested transactions
+    /// are left to the protobuf library, which limits their depth.
+    /// </summary>
     private static bool TryMergeField(IMessage message, ulong field, ReadOnlyMemory<byte> content)
     {
         switch (message, field)

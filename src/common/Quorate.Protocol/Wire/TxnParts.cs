@@ -1,8 +1,8 @@
 namespace Quorate.Protocol.Wire;
 
 /// <summary>
-/// Counts the comparisons and operations of an encoded transaction, with those of nested ones. A part of two bytes takes hundreds
-/// when it is parsed, so a server needs this number first.
+/// Counts the comparisons and operations of an encoded transaction, including those of nested ones. A part that is two bytes long
+/// when encoded takes hundreds when parsed, so a server needs this number before it parses the request.
 /// </summary>
 internal static class TxnParts
 {
@@ -17,7 +17,7 @@ internal static class TxnParts
     private const int BytesType = 2;
     private const int Fixed32Type = 5;
 
-    /// <summary>Of a malformed message it counts the parts before the error.</summary>
+    /// <summary>Returns the number of parts. For a malformed message, it counts those before the error.</summary>
     public static int Count(ReadOnlySpan<byte> txn) => Count(txn, isTxn: true, MaxDepth);
 
     /// <param name="isTxn">False if the message is an operation.</param>

@@ -50,8 +50,9 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
         [($"previous-{name}", Credential.ToPem(previous)), (name, Credential.ToPem(own.Chain)), ($"{name}-key", own.Key)];
 
     /// <summary>
-    /// Ends the trust in the previous CAs. Servers still send the cross certificate, which admits nobody: Go programs reload
-    /// their own certificate but not their CAs, and no member can see that they need it.
+    /// Returns this CA without trust in the previous ones. Servers keep sending the cross certificate, which does not make this
+    /// CA accept anybody. Go programs may still need it to verify servers, because they reload their own certificate but not
+    /// their CAs, and no member can tell whether such a program exists.
     /// </summary>
     public CertificateAuthority WithoutPrevious() => new(own, []);
 

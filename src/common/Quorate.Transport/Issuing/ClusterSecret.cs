@@ -25,7 +25,10 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
 
     public CertificateAuthority Clients => clients;
 
-    /// <summary>Tells apart two secrets that were rotated from the same one.</summary>
+    /// <summary>
+    /// A short hash that distinguishes two secrets of the same generation, which exist if one secret was rotated twice
+    /// independently.
+    /// </summary>
     public string Fingerprint => peers.Certificate.GetCertHashString(HashAlgorithmName.SHA256)[..NameLength].ToLowerInvariant();
 
     /// <summary>Whether a rotation or a migration is unfinished.</summary>
@@ -39,7 +42,10 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
         CertificateAuthority.Create(NameCa("peer"), now, lifetime, peerCas),
         CertificateAuthority.Create(NameCa("client"), now, lifetime, clientCas));
 
-    /// <summary>Follows a file through rotations. It ignores another cluster's secret, and one with retired CAs.</summary>
+    /// <summary>
+    /// Opens a secret file that is reloaded when it changes, so that rotations take effect. A replacement is refused if it is
+    /// another cluster's secret, or an older one that would bring back trust in retired CAs.
+    /// </summary>
     /// <exception cref="IOException">The file is unreadable or invalid.</exception>
     public static ReloadingFile<ClusterSecret> Open(string path) => new(path, (content, last) =>
     {
@@ -76,6 +82,8 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
 
     private static string CreateName() => RandomNumberGenerator.GetHexString(NameLength, lowercase: true);
 
-    /// <summary>Each CA has a name of its own, because some TLS libraries try only one issuer of a name.</summary>
+    /// <summary>
+    /// Returns a unique name for a new CA, because some TLS libraries try only one of several issuers with the same name.
+    /// </summary>
     private static string NameCa(string port) => $"Quorate {port} CA {CreateName()}";
 }

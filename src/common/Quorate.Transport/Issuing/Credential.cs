@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace Quorate.Transport.Issuing;
 
 /// <summary>A certificate, any cross certificate that goes with it, and its private key.</summary>
-/// <remarks>It is not a record, whose text would show the key.</remarks>
+/// <remarks>This is not a C# record, because the generated ToString of a record would print the private key.</remarks>
 internal sealed class Credential(X509Certificate2Collection chain, string key)
 {
     public X509Certificate2 Certificate => chain[0];

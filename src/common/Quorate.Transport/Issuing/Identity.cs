@@ -30,7 +30,9 @@ internal sealed record Identity(string Owner, string? User)
     public static bool IsOfHolder(X509Certificate2 certificate) =>
         certificate.Subject.EndsWith($", O={HolderOrganization}", StringComparison.Ordinal);
 
-    /// <summary>Also names the owner of a certificate from another CA.</summary>
+    /// <summary>
+    /// Returns the name of a certificate's owner, for logs. It also works for certificates that Quorate did not issue.
+    /// </summary>
     public static string OwnerOf(X509Certificate2 certificate) =>
         SubjectAttribute.OrNull(certificate, SubjectAttribute.CommonName)
         ?? SubjectAttribute.OrNull(certificate, SubjectAttribute.Unit) ?? certificate.Subject;

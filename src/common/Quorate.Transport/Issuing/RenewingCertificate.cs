@@ -12,7 +12,10 @@ namespace Quorate.Transport.Issuing;
 internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, Func<ClusterSecret, CertificateAuthority> select,
     Func<Identity> describe, TimeSpan lifetime, TimeProvider time) : ICertificateSource
 {
-    /// <summary>Two thirds of it always remain, for hosts whose clocks are ahead.</summary>
+    /// <summary>
+    /// The default lifetime. A certificate is renewed after a third of it, so the remaining two thirds always cover
+    /// <c>ClockTolerance</c>, for hosts whose clocks are ahead.
+    /// </summary>
     public static readonly TimeSpan DefaultLifetime = CertificateAuthority.ClockTolerance * 3 / 2;
 
     private readonly Lock _lock = new();

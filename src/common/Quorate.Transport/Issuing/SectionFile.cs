@@ -32,7 +32,8 @@ internal sealed class SectionFile
                 continue;
             }
 
-            // A line such as "host:2379" continues a list.
+            // A section starts only where the colon is followed by white space or nothing. So a line such as "host:2379"
+            // continues the previous section.
             if (line.Split(':', 2) is [var name, var value] && value is "" or [' ' or '\t', ..])
             {
                 hasDuplicate |= !_sections.TryAdd(name.TrimEnd(), section = new StringBuilder(value));

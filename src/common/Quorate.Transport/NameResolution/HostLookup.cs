@@ -59,7 +59,7 @@ internal static class HostLookup
             }
             catch (TaskSchedulerException)
             {
-                // The system refuses another thread.
+                // The system refuses to start another thread, so fall back to the thread pool.
                 return Task.Run(Run);
             }
         }

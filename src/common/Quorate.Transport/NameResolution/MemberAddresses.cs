@@ -14,8 +14,9 @@ internal static class MemberAddresses
             .OrderBy(each => (int)each.AddressFamily).ThenBy(each => each.ToString(), StringComparer.Ordinal)];
 
     /// <summary>
-    /// Members with an address of each IP version may listen on only one. So if all addresses of one version have responded, this
-    /// drops the failures of the other, unless it has more addresses: then some host has only that version.
+    /// Removes the results for addresses that are probably unused. A member that has both an IPv4 and an IPv6 address may listen
+    /// on only one. So if all addresses of one IP version have responded, the failures of the other version are dropped. They are
+    /// kept if that version has more addresses, because some host must then have only that version.
     /// </summary>
     /// <param name="results">The result for each address of one name.</param>
     public static IEnumerable<T> WithoutUnused<T>(IEnumerable<T> results, Func<T, bool> isVersion6, Func<T, bool> hasResponded) =>

@@ -31,12 +31,15 @@ internal static class ReverseLookup
         }
         catch (Exception error) when (error is DnsResponseException or ArgumentException or AggregateException)
         {
-            // The last two mean that the library has found no name server.
+            // No name server has answered. The library throws ArgumentException or AggregateException if it finds none at all.
             return [];
         }
     }
 
-    /// <summary>A shared client would cache records, and the address of a pod soon belongs to another one.</summary>
+    /// <summary>
+    /// Creates a new DNS client for each query. A shared one would cache records, which go stale quickly where addresses are
+    /// reused, as those of Kubernetes pods are.
+    /// </summary>
     private static LookupClient CreateClient()
     {
         LookupClientOptions options = OperatingSystem.IsWindows() ? new() : new NameServers(ReadLines(ResolverFile)).Options;

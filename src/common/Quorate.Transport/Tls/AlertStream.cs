@@ -16,8 +16,8 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
     public IDisposable? Registration { get; set; }
 
     /// <summary>
-    /// Closes a connection whose server this client has refused. The server may have refused the client too, which nothing would
-    /// read otherwise; so this first waits briefly for the server to close.
+    /// Closes a connection after this client has refused the server's certificate. The server may have refused the client's too.
+    /// To be able to report that, this first reads until the server closes, for at most a second.
     /// </summary>
     public async Task CloseRefusedAsync()
     {
@@ -65,7 +65,10 @@ internal sealed class AlertStream(Stream connection, Action<string> refused) : S
         base.Dispose(disposing);
     }
 
-    /// <summary>A write can fail before a read has seen the refusal, and would only report a broken pipe.</summary>
+    /// <summary>
+    /// Writes before the server has sent anything, and explains a failure. If the server has refused the certificate, a write can
+    /// fail before a read has seen the alert, and would report only a broken pipe.
+    /// </summary>
     private async ValueTask WriteUnansweredAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellation)
     {
         try

@@ -26,8 +26,9 @@ internal static class CertificateContexts
     }
 
     /// <summary>
-    /// .NET would send the one path that it finds on this host, and leave out the cross certificates that other hosts need. It
-    /// has no public way to set the list. Windows ignores the list, and builds its own from its stores.
+    /// Makes the context send exactly the given intermediate certificates. .NET would send only the one path that it finds on
+    /// this host, and leave out the cross certificates that other hosts need. It has no public way to set the list, so this
+    /// writes a private field. Windows ignores the list, and builds its own from its stores.
     /// </summary>
     private static SslStreamCertificateContext SendAsGiven(SslStreamCertificateContext context, X509Certificate2Collection chain)
     {
@@ -37,7 +38,8 @@ internal static class CertificateContexts
         }
         catch (MissingFieldException)
         {
-            // A later version of .NET may rename the field. Its own path is right for all but cross-signed chains.
+            // A later version of .NET may rename the field. The path that .NET builds itself is then used, which is right except
+            // for cross-signed chains.
         }
 
         return context;

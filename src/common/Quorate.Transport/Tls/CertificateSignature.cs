@@ -87,7 +87,10 @@ internal static class CertificateSignature
         }
     }
 
-    /// <summary>The signed part names the algorithm again, after the optional version and the serial number.</summary>
+    /// <summary>
+    /// Returns the signature algorithm that is named inside the signed part of a certificate, after the optional version and the
+    /// serial number.
+    /// </summary>
     private static ReadOnlySpan<byte> SignedAlgorithm(ReadOnlyMemory<byte> signed)
     {
         AsnReader fields = new AsnReader(signed, AsnEncodingRules.DER).ReadSequence();
@@ -99,7 +102,10 @@ internal static class CertificateSignature
         return fields.ReadEncodedValue().Span;
     }
 
-    /// <summary>Go and .NET both need the same hash for the mask, and a salt as long as the hash (RFC 4055 §3.1).</summary>
+    /// <summary>
+    /// Returns the hash of an RSA-PSS signature; null if its parameters are unsupported. Go and .NET both require that the mask
+    /// uses the same hash, and that the salt is as long as the hash (RFC 4055 §3.1).
+    /// </summary>
     private static HashAlgorithmName? PssHash(AsnReader algorithm)
     {
         const string Mgf1 = "1.2.840.113549.1.1.8";

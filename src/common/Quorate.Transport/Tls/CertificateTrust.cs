@@ -16,7 +16,7 @@ internal sealed class CertificateTrust
     /// <summary>How every error message begins.</summary>
     public const string ErrorPrefix = "tls: failed to verify certificate: x509: ";
 
-    // Null if the operating system decides.
+    // Returns the trusted certificates. It is null if the operating system verifies the chains.
     private readonly Func<TrustAnchors>? _anchors;
     private readonly ReloadingFile<TrustAnchors>? _file;
 

@@ -7,8 +7,8 @@ namespace Quorate.Transport.Tls;
 internal readonly record struct Expiry(DateTimeOffset Warning, DateTimeOffset End)
 {
     /// <summary>
-    /// Warns in the last fifth of the lifetime, since automatic renewal usually comes with a third left. That is at most 30 days
-    /// ahead, or 180 for a CA, whose replacement involves every client.
+    /// Computes when to warn: in the last fifth of the lifetime, since automatic renewal usually happens with a third left. The
+    /// warning comes at most 30 days before the end, or 180 days for a CA, whose replacement involves every client.
     /// </summary>
     /// <param name="backdating">The part of the validity that had passed when the certificate was issued.</param>
     public static Expiry Of(X509Certificate2 certificate, bool isCa = false, TimeSpan backdating = default)

@@ -14,7 +14,10 @@ internal static class OpenSsl
     /// <summary>Returns the address of a function of libssl or libcrypto.</summary>
     public static nint Function(string name) => NativeLibrary.GetExport(s_library, name);
 
-    /// <summary>Several versions may be installed, and objects of one must not be passed to another.</summary>
+    /// <summary>
+    /// Loads exactly the version of OpenSSL that .NET uses; 0 if that fails. Several versions may be installed, and objects of
+    /// one must not be passed to another.
+    /// </summary>
     private static unsafe nint Load()
     {
         if (!OperatingSystem.IsLinux())

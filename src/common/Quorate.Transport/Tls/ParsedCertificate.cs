@@ -84,7 +84,9 @@ internal sealed class ParsedCertificate
     /// <summary>The length of the key; 0 if it is not an RSA key.</summary>
     public int RsaBits { get; private set; }
 
-    /// <summary>Go compares the encodings of names. OpenSSL would ignore case, spaces and string types.</summary>
+    /// <summary>
+    /// Returns a key for comparing names by their exact encoding, as Go does. OpenSSL would ignore case, spaces and string types.
+    /// </summary>
     public static string KeyOf(X500DistinguishedName name) => Convert.ToBase64String(name.RawData);
 
     /// <returns>Null if the certificate is malformed.</returns>
@@ -157,7 +159,10 @@ internal sealed class ParsedCertificate
         }
     }
 
-    /// <summary>Reads an extension. Returns whether it may be critical.</summary>
+    /// <summary>
+    /// Reads an extension. Returns false if a certificate that marks this extension as critical must be refused, because it is
+    /// not fully evaluated.
+    /// </summary>
     private bool TryRead(string id, X509Extension extension)
     {
         switch (id)

@@ -14,7 +14,10 @@ internal sealed class PathBuilder(Func<string, IEnumerable<ParsedCertificate>> a
 {
     public const string UnknownAuthority = "certificate signed by unknown authority";
 
-    /// <summary>The other side chooses the candidates, and a few dozen can form billions of paths.</summary>
+    /// <summary>
+    /// The maximum number of issuers to try. The other side chooses the certificates that it sends, and a few dozen can form
+    /// billions of paths.
+    /// </summary>
     private const int MaxCandidates = 100;
 
     private const int MaxNameComparisons = 1_000_000;
@@ -43,7 +46,10 @@ internal sealed class PathBuilder(Func<string, IEnumerable<ParsedCertificate>> a
         return isFound ? null : _pathError ?? UnknownAuthority + _hint;
     }
 
-    /// <summary>Key identifiers are only hints: they decide the order of the candidates.</summary>
+    /// <summary>
+    /// Ranks a possible issuer by how well its key identifier matches; lower is better. Key identifiers are only hints, so they
+    /// decide the order of the candidates but exclude none.
+    /// </summary>
     private static int Rank(ParsedCertificate child, ParsedCertificate issuer) => (child.IssuerKeyId, issuer.KeyId) switch
     {
         var (wanted, found) when wanted == found => 0,

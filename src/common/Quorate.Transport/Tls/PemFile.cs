@@ -23,7 +23,8 @@ internal static class PemFile
     /// <param name="isPipe">Whether the file can be read only once.</param>
     public static byte[] Read(string path, out bool isPipe)
     {
-        // Other errors would repeat the text, which may be a key.
+        // The "path" is probably a file's content. Refuse it here, because the usual errors would quote it, and it may be a
+        // private key.
         if (path.Length > MaxPathLength || path.Contains(Begin, StringComparison.Ordinal))
         {
             throw new IOException("expected the path of a file, but got its content");
@@ -121,7 +122,10 @@ internal static class PemFile
         return null;
     }
 
-    /// <summary>Labels each key by its content. Go ignores the label, so tools get away with a wrong one.</summary>
+    /// <summary>
+    /// Returns the private keys with the PEM labels that match their content. Go ignores the label, so some tools write a wrong
+    /// one unnoticed, but .NET relies on it.
+    /// </summary>
     private static string Relabel(string text)
     {
         var keys = new StringBuilder();
@@ -137,7 +141,9 @@ internal static class PemFile
         return keys.ToString();
     }
 
-    /// <summary>PKCS #1, SEC 1 and PKCS #8 differ in the field after the version.</summary>
+    /// <summary>
+    /// Returns the PEM label for a key's format. PKCS #1, SEC 1 and PKCS #8 differ in the type of the field after the version.
+    /// </summary>
     private static string LabelOf(byte[] key)
     {
         try
@@ -153,7 +159,7 @@ internal static class PemFile
         }
         catch (AsnContentException)
         {
-            // Importing the key reports the error.
+            // The key is malformed. Any label will do, because importing the key will report the error.
             return KeyEnding;
         }
     }

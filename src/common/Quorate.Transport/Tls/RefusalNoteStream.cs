@@ -1,15 +1,19 @@
 namespace Quorate.Transport.Tls;
 
-/// <summary>The connection below TLS. It notices whether the last bytes from the server were <see cref="Note"/>.</summary>
+/// <summary>
+/// Wraps the connection below TLS, and notices whether the last bytes from the server were the <see cref="Note"/> that announces
+/// a refused certificate.
+/// </summary>
 internal sealed class RefusalNoteStream(Stream connection) : Stream
 {
     private uint _last;
 
     /// <summary>
-    /// What a member sends before it closes the connection of a peer whose certificate it refuses: alert, zero, fatal,
-    /// bad_certificate. It serves where no real alert arrives: the address is checked after the handshake, and a peer that has
-    /// refused this member too decrypts nothing more. The note is shorter than a record header, so other TLS libraries see only a
-    /// closed connection. It is not authenticated: use it only to explain a connection that has already failed.
+    /// The four bytes that a member sends before it closes the connection of a peer whose certificate it refuses: alert, zero,
+    /// fatal, bad_certificate. They stand in for a real TLS alert in two cases: the peer's address is checked only after the
+    /// handshake, and a peer that has refused this member too decrypts nothing more. The note is shorter than a TLS record
+    /// header, so other TLS libraries see only a closed connection. It is not authenticated, so use it only to explain a
+    /// connection that has already failed.
     /// </summary>
     public static ReadOnlyMemory<byte> Note { get; } = new byte[] { 21, 0, 2, 42 };
 

@@ -25,7 +25,8 @@ internal sealed class ReloadingFile<T>
         }
         catch (IOException) when (!_isPipe)
         {
-            // The read may have overlapped with a write, and there is no earlier content yet.
+            // The read may have overlapped with a write of the file. There is no earlier content to fall back on, so read it once
+            // more.
             _value = parse(_content = PemFile.Read(path), null);
         }
 

@@ -10,10 +10,14 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
 {
     private const int MaxCachedChains = 1024;
 
-    /// <summary>Java refuses handshake messages above 32 KiB.</summary>
+    /// <summary>
+    /// The maximum total size of the CA names that a server announces, because Java clients refuse handshake messages above 32
+    /// KiB.
+    /// </summary>
     private const int MaxAnnouncedBytes = 32_000;
 
-    // A system's bundle has over a hundred certificates, of which a process needs one or two.
+    // The certificates by subject. They are parsed lazily, because a system's bundle has over a hundred, of which a process needs
+    // one or two.
     private readonly ILookup<string, Lazy<ParsedCertificate?>> _bySubject = certificates.ToLookup(
         each => ParsedCertificate.KeyOf(each.SubjectName),
         each => new Lazy<ParsedCertificate?>(() => ParsedCertificate.TryParse(each, out _)));

@@ -40,7 +40,10 @@ internal static class WeakKeys
         return key?.KeySize ?? int.MaxValue;
     }
 
-    /// <summary>The limit depends on the system's settings, so try the first step of a handshake, in memory.</summary>
+    /// <summary>
+    /// Whether a server can begin a handshake with this certificate. Which keys are too weak depends on the system's settings, so
+    /// this tries the first step of a handshake in memory.
+    /// </summary>
     private static bool CanAnswerHello(SslStreamCertificateContext context)
     {
         using var wire = new MemoryStream();

@@ -39,10 +39,10 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
 
     /// <summary>Renews a lease.</summary>
     /// <remarks>
-    /// A client counts the time to live from when it sent its request. So it may only get the response to a renewal that the
-    /// proxy sent after that request arrived. An earlier renewal would promise time that the lease does not have, or confirm a
-    /// lease that was revoked since. A caller that finds a renewal in flight therefore waits for it to finish, and then shares
-    /// the next one with all others that have waited. This also keeps many clients of one lease from flooding the stream.
+    /// A response tells a client that its lease was renewed after it asked. So it may only get the response to a renewal that the
+    /// proxy sent after the client's request arrived. An earlier renewal would promise time that the lease does not have, or
+    /// confirm a lease that was revoked since. A caller that finds a renewal in flight therefore waits for it to finish, and then
+    /// shares the next one with all others that have waited. This also keeps many clients of one lease from flooding the stream.
     /// </remarks>
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
