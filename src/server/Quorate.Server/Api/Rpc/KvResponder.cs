@@ -9,8 +9,8 @@ using Quorate.Server.Api.Services;
 namespace Quorate.Server.Api.Rpc;
 
 /// <summary>
-/// Runs the calls of a {KvMethod<c>T</c>}. It is a separate, non-generic class because shared generic code would look up its type
-/// arguments on each call.
+/// Runs the calls of a <see cref="KvMethod{T}"/>. It is a separate, non-generic class because shared generic code would look up
+/// its type arguments on each call.
 /// </summary>
 internal sealed class KvResponder(KvService service, CallRules rules, CallObserver observer)
 {
