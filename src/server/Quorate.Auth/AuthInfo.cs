@@ -7,8 +7,9 @@ namespace Quorate.Auth;
 public sealed record AuthInfo(string Username, ulong Revision)
 {
     /// <summary>
-    /// The users and roles with which a simple token or a certificate was checked. It is null for a JWT and for the header of a
-    /// log entry, which are bound to their revision.
+    /// The view of users and roles against which a simple token or a certificate was checked. With it, <c>AuthView.Upholds</c>
+    /// can tell that later changes do not affect this caller. It is null for a JWT and for the header of a log entry, which any
+    /// later change makes outdated.
     /// </summary>
     internal AuthView? Basis { get; init; }
 

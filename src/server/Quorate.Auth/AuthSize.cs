@@ -2,7 +2,10 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth;
 
-/// <summary>Estimates the memory of users and roles in bytes. Each counts twice, as a snapshot loads a second copy.</summary>
+/// <summary>
+/// Estimates the memory of users and roles in bytes. Everything counts twice, because installing a snapshot loads a second copy
+/// beside the first.
+/// </summary>
 internal static class AuthSize
 {
     private const int Copies = 2;
@@ -10,7 +13,7 @@ internal static class AuthSize
     private const int PermissionSize = 200;
     private const int GrantSize = 40;
 
-    /// <summary>A name is kept as bytes and as a string.</summary>
+    /// <summary>The bytes per character of a name, which is kept both in UTF-8 and as a UTF-16 string.</summary>
     private const long BytesPerLetter = 3;
 
     public static long Of(AuthView view) => view.Users.Values.Sum(Of) + view.Roles.Values.Sum(Of);

@@ -89,7 +89,10 @@ public sealed partial class AuthStore
         }
     }
 
-    /// <summary>Whether any key can be forbidden to a user. If not, the keys of a lease need not be collected.</summary>
+    /// <summary>
+    /// Whether a user may lack permission for some key, which is so if auth is on and the user does not have the root role. If
+    /// not, the keys of a lease need not be collected for a check.
+    /// </summary>
     internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
 
     /// <summary>Whether the roles of a user without the root role let it read a whole range.</summary>

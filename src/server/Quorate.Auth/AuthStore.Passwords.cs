@@ -29,7 +29,8 @@ public sealed partial class AuthStore
     }
 
     /// <summary>
-    /// The same for a user's new password. If the password and the cost are unchanged, so is the hash, and watches continue.
+    /// Like the other overload, for the new password of an existing user. If the password and the bcrypt cost are unchanged, it
+    /// returns the stored hash instead of one with a new salt, so that the user's watches continue.
     /// </summary>
     internal string HashPassword(string name, string password)
     {
@@ -45,8 +46,8 @@ public sealed partial class AuthStore
     public ulong CheckPassword(string name, string password) => CheckPassword(name, password, null).Revision;
 
     /// <summary>
-    /// The same for a login that is repeated because users or roles have changed. A correct password is not hashed again unless
-    /// the user's password has changed.
+    /// Checks a password for a login that may be repeated because users or roles have changed meanwhile. If the previous attempt
+    /// has matched the same stored hash, the slow comparison is skipped.
     /// </summary>
     /// <param name="before">The result of the previous attempt; null for the first.</param>
     public VerifiedPassword CheckPassword(string name, string password, VerifiedPassword? before)
@@ -114,7 +115,9 @@ public sealed partial class AuthStore
     /// <summary>Returns the user of a token. Throws an error if the token is unknown.</summary>
     public AuthInfo Resolve(string token)
     {
-        // A token is deleted before the view that revokes it is published. So if it is found, it is valid in this view.
+        // Read the view before the token. The applier deletes a token before it publishes the view that revokes it, so a token
+        // that is found is valid in this view. In the other order, a revoked token could be paired with a newer view, and pass
+        // its checks.
         AuthView view = View;
         (string user, ulong revision) = _tokens.Resolve(token, view.Revision) ?? throw EtcdErrors.InvalidAuthToken;
         return _tokens is SimpleTokens ? view.Identify(user) : new AuthInfo(user, revision);
@@ -123,7 +126,10 @@ public sealed partial class AuthStore
     /// <summary>Returns the user that a verified certificate names.</summary>
     internal AuthInfo ResolveCertified(string name) => View.Identify(name);
 
-    /// <summary>Returns a caller with the current revision; null if it may have lost its token or any right.</summary>
+    /// <summary>
+    /// Returns the same caller with the current auth revision. Returns null if the caller may have lost its token or any
+    /// permission since it was identified.
+    /// </summary>
     internal AuthInfo? Renew(AuthInfo? caller) =>
         caller is not null && View is var view && view.Upholds(caller) ? view.Identify(caller.Username) : null;
 

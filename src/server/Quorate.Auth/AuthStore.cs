@@ -294,7 +294,10 @@ public sealed partial class AuthStore
     public AuthRoleGrantPermissionResponse RoleGrantPermission(AuthRoleGrantPermissionRequest request) =>
         RoleGrantPermission(request, out _);
 
-    /// <param name="isOrderCertain">False if an etcd that was built with a Go before 1.24 may reach another order.</param>
+    /// <param name="isOrderCertain">
+    /// False if an etcd that was built with a Go version before 1.24 may put the role's permissions into a different order (see
+    /// <c>PermissionOrder</c>).
+    /// </param>
     internal AuthRoleGrantPermissionResponse RoleGrantPermission(AuthRoleGrantPermissionRequest request, out bool isOrderCertain)
     {
         isOrderCertain = true;
@@ -375,7 +378,10 @@ public sealed partial class AuthStore
         Change(view with { Users = new Dictionary<string, User>(view.Users) { [name] = user } });
     }
 
-    /// <summary>A copy keeps the hashes of the names. Filtering would compute them all again for each deletion.</summary>
+    /// <summary>
+    /// Returns a copy of a dictionary without one name. It copies and then removes, because a copy reuses the hash codes of the
+    /// names, whereas filtering into a new dictionary would compute them all again.
+    /// </summary>
     private static Dictionary<string, T> Without<T>(IReadOnlyDictionary<string, T> all, string name)
     {
         var rest = new Dictionary<string, T>(all);

@@ -31,8 +31,9 @@ public sealed record AuthView(
     internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };
 
     /// <summary>
-    /// Whether a caller from an earlier view still has its password, and all its roles and permissions. Then every check that it
-    /// has passed still holds. Passwords are compared by reference, because setting even the same one revokes the user's tokens.
+    /// Whether a caller that was identified in an earlier view still has the same password, and all the roles and permissions
+    /// that it had then. If so, every check that it has passed would still pass. Passwords are compared by reference, because
+    /// setting even the same one again revokes the user's tokens.
     /// </summary>
     internal bool Upholds(AuthInfo caller) => caller.Basis is { } basis && basis.Revision >= DisabledAt
         && basis.Users.TryGetValue(caller.Username, out User? before) && Users.TryGetValue(caller.Username, out User? now)
@@ -40,8 +41,9 @@ public sealed record AuthView(
         && before.Roles.All(role => now.Roles.Contains(role) && KeepsPermissions(basis, role));
 
     /// <summary>
-    /// Whether a role has both this permission and another for the same range that allows more. A grant leaves that behind if an
-    /// earlier permission starts at the same key (spec 03 §6.2).
+    /// Whether a role has this permission, and also another for the same range that allows something else. A grant is meant to
+    /// replace the permission for its range, but leaves such a duplicate if an earlier permission of the role starts at the same
+    /// key (spec 03 §6.2).
     /// </summary>
     internal bool HasWiderDuplicate(string role, Permission granted) => granted.PermType != Permission.Types.Type.Readwrite
         && Roles.TryGetValue(role, out Role? found) && found.KeyPermission.Contains(granted)

@@ -7,9 +7,10 @@ using Google.Protobuf.Reflection;
 namespace Quorate.Auth;
 
 /// <summary>
-/// Carries names that are not UTF-8, which etcd up to 3.6 lets into its log and database. The protobuf library refuses them, but
-/// a member that skipped such an entry would differ from the others for good. So in memory, each invalid byte is two of the
-/// noncharacters U+FDD0 to U+FDDF, which Unicode reserves for internal use. The database gets the original bytes.
+/// Handles user and role names that are not valid UTF-8, which etcd up to 3.6 lets into its log and database. The protobuf
+/// library refuses them, but a member that skipped such an entry would differ from the others for good. So in memory, each
+/// invalid byte is represented by two substitutes from the noncharacters U+FDD0 to U+FDDF, which Unicode reserves for internal
+/// use. The database gets the original bytes.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class ForeignText
@@ -17,7 +18,10 @@ public static class ForeignText
     private const char First = '\ufdd0';
     private const char Last = '\ufddf';
 
-    /// <summary>No message has text deeper than this. Transactions, which can be nested much deeper, have none.</summary>
+    /// <summary>
+    /// The maximum nesting depth at which a message has text fields. Transactions can be nested much deeper, but contain no text
+    /// fields.
+    /// </summary>
     private const int MaxDepth = 3;
 
     public static string Decode(ReadOnlySpan<byte> bytes)

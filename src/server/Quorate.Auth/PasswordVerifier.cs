@@ -5,19 +5,22 @@ using System.Security.Cryptography;
 namespace Quorate.Auth;
 
 /// <summary>
-/// Verifies the passwords of logins, and remembers a success for a while, so that a fleet with one password pays for one hash.
-/// A failure is never remembered or shared. SECURITY.md describes the trade-off. It is thread-safe.
+/// Verifies the passwords of logins, and remembers a success for a while, so that many clients with the same password cause only
+/// one slow hash computation. A failure is never remembered or shared. SECURITY.md describes the trade-off. It is thread-safe.
 /// </summary>
 /// <param name="matches">The slow comparison of a password with a hash.</param>
 internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, bool> matches)
 {
     /// <summary>
-    /// How many different passwords may be compared with a remembered or a pending one before they are hashed. A caller who gets
-    /// no quick response knows that the guess was wrong, and could otherwise cancel it and guess at the speed of the network.
+    /// The maximum number of different passwords that may be compared quickly with a remembered or a pending one, without having
+    /// been hashed. A caller who gets no quick response knows that the guess was wrong. Without this limit it could cancel the
+    /// login at that point, and guess at the speed of the network. Beyond the limit, logins have to queue for hashing.
     /// </summary>
     public const int MaxUnhashed = 1024;
 
-    /// <summary>Counts from the hash. Logins do not extend it.</summary>
+    /// <summary>
+    /// How long a success is remembered. The time counts from the hash computation, and later logins do not extend it.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(5);
 
     private readonly Lock _lock = new();
@@ -64,7 +67,10 @@ internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, b
         bool Verify() => IsRemembered(user, digest) || Record(user, digest, matches(password, hash));
     }
 
-    /// <summary>It includes the name, or unknown users would share a line, and the delay would reveal them.</summary>
+    /// <summary>
+    /// Returns a keyed digest that identifies a login attempt. It includes the user's name, because all unknown users have the
+    /// same dummy hash. Their logins would otherwise wait in the same line, and that delay would reveal that they do not exist.
+    /// </summary>
     private UInt128 DigestOf(string user, string password, string hash)
     {
         using var hmac = IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Value);
@@ -139,12 +145,15 @@ internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, b
         }
     }
 
-    /// <param name="Unhashed">The other passwords that were tried, and are still waiting or were cancelled.</param>
+    /// <param name="Unhashed">
+    /// The digests of other passwords that were compared with this success but not hashed, because their logins still wait or
+    /// were cancelled.
+    /// </param>
     private sealed record Success(UInt128 Digest, ITimer Expiry, HashSet<UInt128> Unhashed);
 
     /// <summary>
-    /// The pending logins with the same user and password. They take turns, so they share a success, and a fleet with an outdated
-    /// password takes only one place in the queue for hashing.
+    /// The pending logins with the same user and password. They run one at a time, so one success serves them all. Many clients
+    /// with the same outdated password also take only one place in the queue for hashing.
     /// </summary>
     private sealed class Line
     {

@@ -23,7 +23,9 @@ internal sealed class PermissionOrder
     private PermissionOrder(IList<Permission> list) => _list = list;
 
     /// <param name="sorted">Permissions in the order of their keys.</param>
-    /// <returns>False if an etcd that was built with a Go before 1.24 may reach another order.</returns>
+    /// <returns>
+    /// False if an etcd that was built with a Go version before 1.24 may sort the permissions into a different order.
+    /// </returns>
     public static bool Add(IList<Permission> sorted, Permission added)
     {
         sorted.Add(added);

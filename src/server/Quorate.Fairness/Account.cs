@@ -3,8 +3,9 @@ using Quorate.Diagnostics.Supervision;
 namespace Quorate.Fairness;
 
 /// <summary>
-/// What one caller uses of the server: processor time and memory. A caller is a user, else a certificate, else a connection. All
-/// its calls share one account, so more calls do not get it a larger share.
+/// The share of one caller in the server's processor time and memory. A caller is identified by its user name, or failing that by
+/// its certificate, or failing that by its connection. All its calls share one account, so making more calls does not get it a
+/// larger share.
 /// </summary>
 internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 {
@@ -22,7 +23,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     /// <summary>Observes the tasks that run for a caller.</summary>
     public Supervisor Supervisor { get; init; } = Supervisor.Default;
 
-    /// <summary>Begins work that may take long.</summary>
+    /// <summary>Creates a job for work that may take long. The job runs in this account's turns of the scheduler.</summary>
     public Job StartJob() => new(scheduler, Jobs);
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
@@ -30,11 +31,19 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     public Charges StartCharges(Action<int>? countWaiting = null, Caller? caller = null) =>
         new(this, countWaiting) { Caller = caller ?? Caller.None };
 
-    /// <summary>Begins to count calls or watchers, which cannot be evicted. The first 64 KiB always fit.</summary>
+    /// <summary>
+    /// Returns a new counter for the memory of calls or watchers, which cannot be evicted. Its first 64 KiB are granted even if
+    /// the budget is used up.
+    /// </summary>
     public Tally CountCalls() => new(Reserve(evict: null), step: 32 * 1024);
 
-    /// <summary>Begins to count a queue. The first 4 KiB always fit.</summary>
-    /// <param name="evict">Must empty the queue and call <see cref="Tally.Clear"/>. Null if it cannot be taken away.</param>
+    /// <summary>
+    /// Returns a new counter for the memory of a queue. Its first 4 KiB are granted even if the budget is used up.
+    /// </summary>
+    /// <param name="evict">
+    /// Called when the budget takes the memory back. It must empty the queue and call <see cref="Tally.Clear"/>. Null if the
+    /// queue cannot be evicted.
+    /// </param>
     public Tally CountQueue(Action? evict) => new(ReserveQueued(evict), step: 2 * 1024);
 
     /// <summary>Begins to count some memory of this caller. The reservation is empty at first.</summary>
@@ -45,8 +54,9 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     public Reservation Reserve(Action? evict) => new(_calls, evict);
 
     /// <summary>
-    /// Like <see cref="Reserve"/>, for memory that can wait. It never takes the room that calls need. To be sure to fit one day,
-    /// ask for at most <see cref="MemoryBudget.LargestQueue"/>.
+    /// Like <see cref="Reserve"/>, for memory whose user can wait and try again, such as queued events. It comes from a smaller
+    /// pool, so it never takes the room that calls need. A request for more than <see cref="MemoryBudget.LargestQueue"/> may
+    /// never succeed.
     /// </summary>
     public Reservation ReserveQueued(Action? evict) => new(_queues, evict);
 }

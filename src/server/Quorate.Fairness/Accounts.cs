@@ -6,7 +6,10 @@ namespace Quorate.Fairness;
 /// <summary>The accounts of a server's callers. It is thread-safe.</summary>
 internal sealed class Accounts(FairScheduler scheduler, MemoryBudget budget)
 {
-    /// <summary>Beyond this number of names all are forgotten. Running calls keep the accounts that they have.</summary>
+    /// <summary>
+    /// Each time this many names have been added, the table is cleared, which bounds its memory. Running calls keep the accounts
+    /// that they have.
+    /// </summary>
     private const int MaxNames = 10_000;
 
     private readonly ConcurrentDictionary<string, Account> _named = new(StringComparer.Ordinal);

@@ -1,11 +1,14 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Makes calls wait until the memory that they expect to need has room. The client that holds the least goes first, with its
-/// smallest call. Besides, the call that has waited longest runs without room, one at a time, so that no size waits forever.
-/// A ticket only paces: the memory itself is counted as it is taken. So a ticket that has stalled just lapses, and its call
-/// continues. It is thread-safe.
+/// Makes calls wait until there is room for the memory that they expect to need. The client that holds the least goes first, with
+/// its smallest call. In addition, the call that has waited longest is admitted without room, one such call at a time, so that
+/// even the largest call does not wait forever. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// A ticket only controls when a call starts. The memory that the call really takes is counted separately, as it is taken. So if
+/// a call stalls, its ticket can be taken back without ending the call, and without exceeding the budget.
+/// </remarks>
 internal sealed class AdmissionQueue
 {
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(500);
@@ -18,10 +21,16 @@ internal sealed class AdmissionQueue
     private readonly LinkedList<Ticket> _byAge = [];
     private readonly Dictionary<Holdings, SortedSet<Ticket>> _byClient = [];
 
-    /// <summary>The last ticket that was granted without room.</summary>
+    /// <summary>
+    /// The last ticket that was granted although there was no room for it. The next such ticket is granted only when this one has
+    /// ended or stalled.
+    /// </summary>
     private Ticket? _overdraft;
 
-    /// <summary>Runs while calls wait, to notice stalled tickets and a higher limit.</summary>
+    /// <summary>
+    /// Retries the waiting calls at intervals. No other event signals that a granted ticket has stalled or that the limit has
+    /// risen.
+    /// </summary>
     private ITimer? _timer;
     private long _issued;
     private long _waits;
@@ -95,7 +104,9 @@ internal sealed class AdmissionQueue
         }
     }
 
-    /// <summary>Returns the ticket that needs the least free space by the rule of the pool.</summary>
+    /// <summary>
+    /// Returns the waiting ticket that needs the least free space, as <c>Holdings.SpaceFor</c> computes it; null if none waits.
+    /// </summary>
     private Ticket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
         .MinBy(ticket => (ticket.Room.Owner.SpaceFor(ticket.Bytes), ticket.Number));
 

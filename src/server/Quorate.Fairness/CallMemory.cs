@@ -9,16 +9,21 @@ internal class CallMemory(Charges charges)
     /// <summary>A call that expects to need at most this many bytes never waits.</summary>
     public const int SmallSize = 2048;
 
-    /// <summary>How often a request is in memory while it waits for the log: parsed, and as an entry.</summary>
+    /// <summary>
+    /// The number of copies of a request that are in memory while it waits for the log: the parsed message, and the log entry.
+    /// </summary>
     public const int RequestCopies = 2;
 
-    /// <summary>So far below zero that later charges leave the count negative.</summary>
+    /// <summary>
+    /// The value of <c>_bytes</c> after the call has ended. It is so far below zero that later charges leave the count negative,
+    /// by which they recognize the end.
+    /// </summary>
     private const long Ended = long.MinValue / 2;
 
     private long _bytes;
     private Ticket? _ticket;
 
-    /// <summary>For memory that belongs to no connection.</summary>
+    /// <summary>Creates a count for memory that is charged to an account but belongs to no connection.</summary>
     public CallMemory(Account account)
         : this(account.StartCharges())
     {
@@ -29,12 +34,14 @@ internal class CallMemory(Charges charges)
 
     public Caller Caller => charges.Caller;
 
-    /// <summary>The latest admission; null if the call has needed none.</summary>
+    /// <summary>
+    /// The task that completes when the call's latest ticket is granted; null if the call has needed no ticket.
+    /// </summary>
     public Task? Admission { get; private set; }
 
     /// <summary>
-    /// Completes when the call may take this many bytes, or has ended. An earlier admission for half as much is enough. One flow
-    /// of control may call it at a time.
+    /// Completes when the call may take this many bytes, or has ended. A small call needs no ticket, and an earlier ticket for at
+    /// least half as many bytes is enough. Only one flow of control may call it at a time.
     /// </summary>
     public Task AdmitAsync(long bytes)
     {
@@ -44,7 +51,8 @@ internal class CallMemory(Charges charges)
             return ticket?.Granted ?? Task.CompletedTask;
         }
 
-        // Calls that kept one ticket while they waited for another could block each other.
+        // Give up the old ticket without waiting for the new one. Calls that kept one ticket while they waited for another could
+        // block each other.
         ticket = charges.TakeTicket(bytes);
         Admission = ticket.Granted;
         Interlocked.Exchange(ref _ticket, ticket)?.Dispose();
@@ -63,7 +71,10 @@ internal class CallMemory(Charges charges)
     /// <summary>Records that a part of the request has arrived, so that a slow client keeps its admission.</summary>
     public void TouchTicket() => _ticket?.Room.Touch();
 
-    /// <summary>Lets the next call in, because this one will take no more memory for now.</summary>
+    /// <summary>
+    /// Returns the admission ticket, so that the next waiting call can start. It is called when this call will take no more
+    /// memory for now.
+    /// </summary>
     public void ReturnTicket() => Interlocked.Exchange(ref _ticket, null)?.Dispose();
 
     /// <inheritdoc cref="Reservation.TryAdd"/>

@@ -2,7 +2,9 @@ using System.Net;
 
 namespace Quorate.Fairness;
 
-/// <summary>Who makes calls on a connection. It is for records, and grants no permissions.</summary>
+/// <summary>
+/// Identifies who makes calls on a connection. It is used only for records and reports, and grants no permissions.
+/// </summary>
 internal sealed class Caller(string user, EndPoint? remote)
 {
     /// <summary>The member itself, or a client whose connection is not known.</summary>
@@ -11,12 +13,12 @@ internal sealed class Caller(string user, EndPoint? remote)
     /// <summary>The authenticated user, or else the common name of the certificate; empty if there is neither.</summary>
     public string User => user;
 
-    /// <summary>Null for a Unix socket.</summary>
+    /// <summary>The client's IP address and port; null for a Unix socket.</summary>
     public IPEndPoint? EndPoint { get; } = remote is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
         ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
         : remote as IPEndPoint;
 
-    /// <summary>That of the connection; null if no listener has accepted it.</summary>
+    /// <summary>The memory count of the caller's connection; null if the connection did not come from a listener.</summary>
     public ClientFootprint? Footprint { get; init; }
 
     /// <summary>The IP address; empty for a Unix socket.</summary>

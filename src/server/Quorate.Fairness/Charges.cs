@@ -1,9 +1,15 @@
 namespace Quorate.Fairness;
 
-/// <summary>The <see cref="CallMemory"/> and the tickets of one account on one connection. It is thread-safe.</summary>
+/// <summary>
+/// Counts the memory of all calls that one account makes on one connection, and obtains their admission tickets. Each call has a
+/// <see cref="CallMemory"/> that reports here. It is thread-safe.
+/// </summary>
 internal sealed class Charges(Account account, Action<int>? countWaiting)
 {
-    /// <summary>Each connection has its own share, so that a suspended client does not hold up others of its user.</summary>
+    /// <summary>
+    /// The granted admission tickets. They are counted per connection and not per account, so that a suspended client does not
+    /// hold up other clients of the same user.
+    /// </summary>
     private readonly Holdings _tickets = new(account.Budget, account.Budget.Admission.Pool);
 
     public Account Account => account;
@@ -15,7 +21,9 @@ internal sealed class Charges(Account account, Action<int>? countWaiting)
     /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
     public Ticket TakeTicket(long bytes) => account.Budget.Admission.Enter(_tickets, bytes);
 
-    /// <summary>Tells the connection for how long one of its calls waits.</summary>
+    /// <summary>
+    /// Tells the connection that one of its calls waits for admission, and tells it again when the wait has ended.
+    /// </summary>
     public async Task ReportWaitAsync(Ticket ticket)
     {
         countWaiting?.Invoke(1);

@@ -1,6 +1,9 @@
 namespace Quorate.Fairness;
 
-/// <summary>The heap that closing a connection would free: its own, its streams' and its watchers'. It is thread-safe.</summary>
+/// <summary>
+/// Counts the bytes of heap that closing a connection would free: those of the connection itself, of its streams and of its
+/// watchers. It is thread-safe.
+/// </summary>
 internal sealed class ClientFootprint
 {
     private long _bytes;

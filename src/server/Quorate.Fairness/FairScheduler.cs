@@ -24,7 +24,8 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
     /// <summary>
-    /// The used time of the account that was served last. An account that was idle starts from here, not from 0.
+    /// The used time of the account that was served last. An account that was idle is moved forward to this value. Otherwise it
+    /// could save up time while idle, and then keep all others waiting.
     /// </summary>
     private long _virtualTime;
 
@@ -50,7 +51,8 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
             return true;
         }
 
-        // A write passes through several threads. On a busy machine each would otherwise wait until this time slice ends.
+        // Offer the processor to other threads at the end of each turn. A write passes through several threads, and on a busy
+        // machine each of them would otherwise wait until this thread's time slice ends.
         Thread.Yield();
         if (Volatile.Read(ref _waiting) > 0)
         {
@@ -107,8 +109,9 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     }
 
     /// <summary>
-    /// Orders jobs by the power of two of their turns, and then by age. So jobs of equal size finish one after the other, instead
-    /// of all at the end.
+    /// Returns the rank of a job within its account; lower ranks run first. Jobs are ordered by the binary logarithm of the turns
+    /// that they have had, and then by age. The coarse first criterion lets jobs of equal size finish one after the other,
+    /// instead of alternating and all finishing at the end.
     /// </summary>
     private long RankOf(Job job)
     {
@@ -117,7 +120,10 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
         return ((long)BitOperations.Log2((ulong)((2 * turns) + 1)) << NumberBits) | job.Number;
     }
 
-    /// <summary>Takes the next step, and charges a whole turn in advance, because other threads choose before it ends.</summary>
+    /// <summary>
+    /// Takes the next step to run, and charges a whole turn for it in advance. Other threads choose their steps before this turn
+    /// ends, and would otherwise see the account as having used too little. <c>RunTurn</c> corrects the charge afterwards.
+    /// </summary>
     private (Job Job, Action Step)? TakeNext()
     {
         lock (_gate)

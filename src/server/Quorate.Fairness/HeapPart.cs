@@ -1,6 +1,9 @@
 namespace Quorate.Fairness;
 
-/// <summary>What holds memory in a member. The later a part is, the sooner it gives way in the <see cref="HeapPlan"/>.</summary>
+/// <summary>
+/// The parts of a member that hold memory, in order of priority. In the <see cref="HeapPlan"/>, each part gets a share of what
+/// the parts before it leave free, so the later ones shrink first.
+/// </summary>
 internal enum HeapPart
 {
     /// <summary>The key index, with all revisions and tombstones.</summary>
@@ -12,25 +15,34 @@ internal enum HeapPart
     /// <summary>Users and roles. This and the parts before it are the data, which every member must keep.</summary>
     Users,
 
-    /// <summary>Simple tokens. Beyond their limit, old ones end.</summary>
+    /// <summary>Simple authentication tokens. When they exceed their limit, old tokens are invalidated.</summary>
     Tokens,
 
-    /// <summary>Client connections, without their calls. At their limit, new ones wait. Beyond it, some are closed.</summary>
+    /// <summary>
+    /// Client connections, without their calls. When they reach their limit, new connections wait. When they exceed the room for
+    /// clients, some are closed.
+    /// </summary>
     Connections,
 
-    /// <summary>What watchers take beyond their charge in the <see cref="MemoryBudget"/>, which limits them.</summary>
+    /// <summary>
+    /// The half of the watchers' memory that is not charged to the <see cref="MemoryBudget"/>. This part needs no limit of its
+    /// own, because the budget limits the other half.
+    /// </summary>
     Watchers,
 
-    /// <summary>The <see cref="MemoryBudget"/>.</summary>
+    /// <summary>The requests, responses and queued events that the <see cref="MemoryBudget"/> counts.</summary>
     Calls,
 
     /// <summary>Applied changes until they are committed. At their limit, the applier waits.</summary>
     Batches,
 
-    /// <summary>Raft's entries. At their limit, lagging members need a snapshot.</summary>
+    /// <summary>
+    /// The Raft log entries in memory. At their limit old entries are dropped, and a member that lags further behind needs a
+    /// snapshot.
+    /// </summary>
     Log,
 
-    /// <summary>What only slow readers keep. At its limit, they are ended.</summary>
+    /// <summary>Old states of the store that only slow readers still use. At the limit, those readers are ended.</summary>
     OldStates,
 
     /// <summary>Undispatched changes and cached history. At their limit, watchers read from the database.</summary>

@@ -1,9 +1,10 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Divides the heap of a member. Each <see cref="HeapPart"/> reports what it holds, and may take a share of what the parts before
-/// it leave free. So the parts together fit, and buffers shrink as the data grows. The data cannot give way, and has a limit that
-/// leaves the least room in which the member can still work. It is thread-safe.
+/// Divides the heap of a member among its parts. Each <see cref="HeapPart"/> reports what it holds, and may take a share of what
+/// the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
+/// leases, users and roles) cannot shrink on demand. Its limit leaves just enough room for the member to keep working. It is
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// Sizes are counted and not measured, because the collector's figures include garbage, and the objects of a hosting program.
@@ -18,13 +19,15 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
 
     private const long MiB = 1 << 20;
 
-    /// <summary>What an idle member holds, and the collector's own tables.</summary>
+    /// <summary>The bytes of heap that an idle member holds, including the garbage collector's own tables.</summary>
     private const long BaseBytes = 12 * MiB;
 
-    /// <summary>What a busy process takes of its container besides data and clients.</summary>
+    /// <summary>The bytes of its container's memory that a busy process needs in addition to data and clients.</summary>
     private const long ContainerBaseBytes = 48 * MiB;
 
-    /// <summary>How far clients that are already connected may exceed <see cref="ContainerRoom"/>.</summary>
+    /// <summary>
+    /// The bytes by which clients that are already connected may exceed <see cref="ContainerRoom"/> before some are disconnected.
+    /// </summary>
     private const long ContainerMargin = 16 * MiB;
 
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapPart.Events + 1];
@@ -37,23 +40,36 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The bytes of keys, leases, users and roles.</summary>
     public long DataBytes => SizeBefore(HeapPart.Tokens);
 
-    /// <summary>How much data this member can hold. Clients do not lower it: they can go elsewhere, and data cannot.</summary>
+    /// <summary>
+    /// The bytes of data that this member can hold. Connected clients do not lower this limit: they can move to another member,
+    /// whereas every member must hold all data.
+    /// </summary>
     public long DataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
 
-    /// <summary>The bytes of an index that is being loaded. Clients must give way to it before it is complete.</summary>
+    /// <summary>
+    /// The bytes of a key index that is being loaded. They reduce the room for clients already during the loading, so that the
+    /// complete index will fit.
+    /// </summary>
     public long LoadingBytes { get; set; }
 
     /// <summary>The bytes of connections, streams and watchers on the heap.</summary>
     public long ClientBytes => SizeOf(HeapPart.Connections) + SizeOf(HeapPart.Watchers) + LastingCalls;
 
-    /// <summary>What further clients may take, in bytes. Once it is negative, <see cref="ShedClients"/> is due.</summary>
-    /// <remarks>With TLS, the heap gets the same share of the container's room as it has of the clients' memory.</remarks>
+    /// <summary>
+    /// The bytes of heap that further clients may take. If it is negative, <see cref="ShedClients"/> must be called.
+    /// </summary>
+    /// <remarks>
+    /// TLS connections also hold memory outside the heap, which must fit into the container too. The container's room for clients
+    /// is then divided between the heap and that memory, in the ratio in which clients use them now.
+    /// </remarks>
     public long ClientRoom => (NativeBytes() is > 0 and long native
         ? Math.Min(ClientLimit, Math.Max(LeastClientBytes,
             (long)((double)(ContainerRoom + ContainerMargin) * ClientBytes / (ClientBytes + native))))
         : ClientLimit) - ClientBytes;
 
-    /// <summary>What the data leaves of the container for clients, on the heap and outside it.</summary>
+    /// <summary>
+    /// The bytes of the container's memory that remain for clients beside the data, on the heap and outside it.
+    /// </summary>
     public long ContainerRoom => (container?.Invoke() ?? ProcessMemory.Total) - ContainerBaseBytes - DataBytes - LoadingBytes;
 
     /// <summary>Begins to close connections until the rest fit. It does not block.</summary>
@@ -74,18 +90,25 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>
     public double Fullness => (double)DataBytes / ClusterLimit;
 
-    /// <summary>The memory outside the heap in which rows are sorted for a new index: below a tenth of a container.</summary>
+    /// <summary>
+    /// The bytes outside the heap that may be used to sort rows while a key index is built. This is less than a tenth of a
+    /// container's memory.
+    /// </summary>
     public long SortingBytes => Math.Max(Heap / 16, (Heap / 8) - (6 * MiB));
 
-    /// <summary>What all parts may hold together. The collector needs the rest to work in.</summary>
+    /// <summary>
+    /// The bytes that all parts may hold together. The garbage collector needs the rest of the heap to work in.
+    /// </summary>
     private long Usable => (Heap / 20 * 17) - BaseBytes;
 
     private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapPart.Connections) - LoadingBytes - (WorkingRoom / 2));
 
-    /// <summary>What the data leaves for all other parts.</summary>
+    /// <summary>The bytes that must remain for all other parts when the data is at its limit.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
-    /// <summary>The bytes of long-lived calls, beyond <see cref="HeapPart.Watchers"/>.</summary>
+    /// <summary>
+    /// The bytes that open streams and watchers hold, apart from those counted in <see cref="HeapPart.Watchers"/>.
+    /// </summary>
     public long LastingCalls => StreamBytes() + RestOfWatchers(SizeOf(HeapPart.Watchers));
 
     /// <summary>
@@ -97,7 +120,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
     public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;
 
-    /// <summary>Sheds clients if they no longer fit. It is called at each tick, and between ticks as the data grows.</summary>
+    /// <summary>
+    /// Closes client connections if they no longer fit into the heap. It is called at each tick of the member, and between ticks
+    /// as the data grows.
+    /// </summary>
     public void FitClients()
     {
         if (ClientRoom < 0)
@@ -118,7 +144,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     {
         HeapPart.Tokens => Between(2 * MiB, (RoomFor(part) - ClientBytes) / 3, BufferHeap / 8),
 
-        // This includes their streams. Unless watchers fill the room, new ones wait before any is closed. A third is for calls.
+        // This limit covers connections and their streams. It is below ClientLimit, so new connections have to wait before any
+        // existing one is closed, unless watchers fill the difference. The second term leaves a third of the heap for calls.
         HeapPart.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
         HeapPart.Calls => RoomFor(part) / 3 * 2,
         HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),

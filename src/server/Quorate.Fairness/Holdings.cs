@@ -1,6 +1,6 @@
 namespace Quorate.Fairness;
 
-/// <summary>What one account holds in one pool. Only the pool changes it.</summary>
+/// <summary>The bytes that one account has reserved in one <c>MemoryPool</c>. Only the pool changes the count.</summary>
 internal sealed class Holdings(MemoryBudget budget, MemoryPool pool)
 {
     public MemoryBudget Budget => budget;
@@ -9,6 +9,9 @@ internal sealed class Holdings(MemoryBudget budget, MemoryPool pool)
 
     public long Bytes { get; set; }
 
-    /// <summary>The free space that the pool must have for this many more bytes.</summary>
+    /// <summary>
+    /// Returns the free space that the pool must have to grant this many more bytes: the bytes themselves, plus a quarter of what
+    /// the account would then hold.
+    /// </summary>
     public long SpaceFor(long more) => more + ((Bytes + more) / 4);
 }

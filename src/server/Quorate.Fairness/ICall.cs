@@ -1,6 +1,6 @@
 namespace Quorate.Fairness;
 
-/// <summary>A call of a client, as the queues in which it waits see it. Any thread may use it.</summary>
+/// <summary>A client's call, with the properties that the queues in which it waits need to know. Any thread may use it.</summary>
 internal interface ICall
 {
     /// <summary>The account that the call is charged to; null if there is none.</summary>
@@ -9,13 +9,21 @@ internal interface ICall
     /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
     bool IsCancelled { get; }
 
-    /// <summary>For waits that cannot poll <see cref="IsCancelled"/>. Its first use may start a timer.</summary>
+    /// <summary>
+    /// A token for waits that cannot poll <see cref="IsCancelled"/>. Its first use may start a timer for the deadline.
+    /// </summary>
     CancellationToken CancellationToken => default;
 
-    /// <summary>Whether the call sends the result of a write without blocking, so that the member's loops may run that.</summary>
+    /// <summary>
+    /// Whether the code that sends the result of a write never blocks. If so, the member's loops may run that code directly,
+    /// instead of passing it to another thread.
+    /// </summary>
     bool RespondsQuickly => false;
 
-    /// <summary>Whether the call waits for a write that may be in the log even if it is cancelled, in order to undo it.</summary>
+    /// <summary>
+    /// Whether the call needs the outcome of its write even after it was cancelled. The write may be in the log already, and the
+    /// call then has to undo it.
+    /// </summary>
     bool NeedsOutcome => false;
 
     /// <summary>

@@ -1,9 +1,9 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// The limit on the memory that clients make the server hold, on all routes. Open calls and their messages cannot wait, and may
-/// take all of it. Whatever can wait gets a part of the rest: events, and requests before their admission. So the server slows
-/// down long before it has to refuse a call. It is thread-safe.
+/// Limits the memory that clients make the server hold, whichever API they use. Open calls and their messages cannot wait, and
+/// may take the whole budget. Whatever can wait, namely events and requests that are not yet admitted, gets only a part of the
+/// rest. So the server slows down long before it has to refuse a call. It is thread-safe.
 /// </summary>
 internal sealed class MemoryBudget
 {
@@ -11,7 +11,7 @@ internal sealed class MemoryBudget
     public const string ShortageText =
         "etcdserver: the memory for requests and responses is used up; send fewer or smaller calls";
 
-    /// <summary>The message in its place once a write was applied.</summary>
+    /// <summary>The message that replaces <c>ShortageText</c> if the call's write was already applied.</summary>
     public const string LostResponseText = $"{AppliedText}: the memory for responses is used up";
 
     /// <summary>The beginning of each message that reports only the loss of a response. Its code is UNAVAILABLE.</summary>
@@ -45,29 +45,43 @@ internal sealed class MemoryBudget
     /// <summary>The limit for the memory that the process may use now.</summary>
     public static long DefaultLimit => LimitFor(ProcessMemory.Heap);
 
-    /// <summary>What cannot wait: open calls, watchers, bytes that have arrived, and responses.</summary>
+    /// <summary>
+    /// The pool for memory that is needed at once: open calls, watchers, bytes that have arrived, and responses.
+    /// </summary>
     public MemoryPool Calls { get; }
 
-    /// <summary>What can be read later or again, such as events. After a refusal, await <see cref="WaitAsync"/>.</summary>
+    /// <summary>
+    /// The pool for data that can be read later or again, such as events. After a refusal, await <see cref="WaitAsync"/> and try
+    /// again.
+    /// </summary>
     public MemoryPool Queues { get; }
 
-    /// <summary>Paces requests, so that they do not fill <see cref="Calls"/>.</summary>
+    /// <summary>Makes large requests wait before they are read, so that they do not fill <see cref="Calls"/>.</summary>
     public AdmissionQueue Admission { get; }
 
     public TimeProvider Time { get; }
 
     public long Limit => _limit();
 
-    /// <summary>Half of what <see cref="Calls"/> leaves, in bytes. It never closes, because calls may stay forever.</summary>
+    /// <summary>
+    /// The size of the pool for queues in bytes: half of what <see cref="Calls"/> leaves free. It never falls below an eighth of
+    /// the budget, because calls such as streams may hold their memory forever, and events must still flow.
+    /// </summary>
     public long QueueLimit => Math.Max((Limit - Calls.Used) / 2, Limit / 8);
 
-    /// <summary>No queue or message counts as more bytes than this. So a huge one passes too, but only one at a time.</summary>
+    /// <summary>
+    /// The most bytes that are charged for one queue or message. A larger one is charged only this much, so it can still pass,
+    /// but only one at a time.
+    /// </summary>
     public long LargestQueue => QueueLimit / 2;
 
-    /// <summary>What new calls and their bytes leave free, so that running calls can finish.</summary>
+    /// <summary>The bytes that new calls and their requests must leave free, so that running calls can finish.</summary>
     public long CallHeadroom => Limit / 16;
 
-    /// <summary>What new streams leave free, so that their caller can still make short calls.</summary>
+    /// <summary>
+    /// The bytes that new streams must leave free, so that their caller can still make short calls. It is larger if the heap has
+    /// less room for clients than the budget has.
+    /// </summary>
     public long StreamHeadroom => Math.Max(Limit / 8, Math.Max(0, Limit - Calls.Used) - _clientRoom());
 
     /// <summary>The size of all reservations in bytes.</summary>
@@ -76,18 +90,25 @@ internal sealed class MemoryBudget
     /// <summary>How often a reservation was evicted or could not grow.</summary>
     public long Shortages => Calls.Shortages + Queues.Shortages;
 
-    /// <summary>A third of a heap of this size in bytes, at least 32 MiB. The rest is for keys, the log and garbage.</summary>
+    /// <summary>
+    /// Returns the budget for a heap of this size in bytes: a third of it, but at least 32 MiB. The rest is for keys, the log and
+    /// garbage.
+    /// </summary>
     public static long LimitFor(long heap) => Math.Max(32L << 20, heap / 3);
 
-    /// <summary>Creates the budget of a member, which reports to its plan.</summary>
+    /// <summary>
+    /// Creates the budget of a member. Its limit follows the member's <c>HeapPlan</c>, to which it reports its use.
+    /// </summary>
     /// <param name="maxRequest">
-    /// In bytes. Such a request always fits. As JSON it may take eight times its size, which fits while the plan has room.
+    /// The size of the largest request in bytes. The budget always has room for such a request. As JSON it may take eight times
+    /// its size, which fits only while the plan has room.
     /// </param>
     public static MemoryBudget Within(HeapPlan heap, long maxRequest)
     {
         long Share() => Math.Max(heap.LimitOf(HeapPart.Calls), 4 * maxRequest);
 
-        // The share falls as the data grows, but streams stay. Other calls must still find room beside them.
+        // The budget's share of the heap falls as the data grows, but open streams keep their memory. So keep the limit above
+        // what they hold, or no other call would find room.
         var budget = new MemoryBudget(() => Math.Min(Math.Max(Share(), heap.LastingCalls + (4 * maxRequest)),
             Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System)
         {

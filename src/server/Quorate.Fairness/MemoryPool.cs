@@ -1,9 +1,10 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Shares a number of bytes among callers by one rule: each leaves a quarter of what it holds free. So a lone caller can take
-/// nearly everything, and there is always room for one that holds less (Choudhury and Hahne, "Dynamic queue length thresholds for
-/// shared-memory packet switches", 1998). Only reservations that have stalled are evicted. It is thread-safe.
+/// Shares a number of bytes among callers by one rule: a caller gets more only if a quarter of what it then holds stays free in
+/// the pool. So a lone caller can take most of the pool, and there is always room for one that holds less (Choudhury and Hahne,
+/// "Dynamic queue length thresholds for shared-memory packet switches", 1998). Only reservations that have stalled are evicted.
+/// It is thread-safe.
 /// </summary>
 /// <param name="capacity">Returns the current size of the pool in bytes.</param>
 internal sealed class MemoryPool(Func<long> capacity, TimeProvider time)

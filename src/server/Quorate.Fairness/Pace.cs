@@ -8,7 +8,9 @@ namespace Quorate.Fairness;
 /// </summary>
 internal sealed class Pace(Account account) : INotifyCompletion
 {
-    /// <summary>The cost of the work that may be done without a turn. A unit is about a microsecond.</summary>
+    /// <summary>
+    /// The cost of the work that may be done without waiting for a turn of the scheduler. One unit is about a microsecond.
+    /// </summary>
     private const int FreeCost = 128;
 
     private Job? _job;
@@ -28,7 +30,9 @@ internal sealed class Pace(Account account) : INotifyCompletion
         }
     }
 
-    /// <summary>Await the result before a step of this cost.</summary>
+    /// <summary>
+    /// Adds the cost of the next step. The loop must await the result, which waits for a turn if enough cost has accumulated.
+    /// </summary>
     public Pace StepAsync(long cost)
     {
         _cost += cost;
@@ -36,7 +40,9 @@ internal sealed class Pace(Account account) : INotifyCompletion
     }
 
     /// <summary>
-    /// Passes on the wait for the loop's next input. After a pause the work is a new job, which does not wait behind long ones.
+    /// Wraps the loop's wait for its next input, and returns the same task. If the input is not ready, later work starts a new
+    /// job. The scheduler prefers jobs that have had little time, so a stream is not penalized for work that it did before a
+    /// pause.
     /// </summary>
     public ValueTask<T> NextAsync<T>(ValueTask<T> input)
     {

@@ -7,8 +7,9 @@ internal static class ProcessMemory
     private const long AmpleRoom = 128 << 20;
 
     /// <summary>
-    /// The collector reserves its address space at the start, in a container five times the heap, and cannot fill all of it. If
-    /// the container grows beyond that, the rest is of no use until a restart.
+    /// The bytes of heap that the garbage collector can address. It reserves its address space when the process starts, in a
+    /// container five times the heap's limit, and cannot fill all of it. If the container later grows beyond that, the additional
+    /// memory is of no use until a restart.
     /// </summary>
     private static readonly long s_addressable =
         GC.GetConfigurationVariables().GetValueOrDefault("GCRegionRange") is long range and > 0 ? range / 5 * 4 : long.MaxValue;
@@ -19,7 +20,10 @@ internal static class ProcessMemory
     /// <summary>The limit of the managed heap in bytes: three quarters of a container's memory, or all of the host's.</summary>
     public static long Heap => Math.Min(Info.TotalAvailableMemoryBytes, s_addressable);
 
-    /// <summary>About the memory of the container or the host, in bytes. The runtime calls 90 % of it a high load.</summary>
+    /// <summary>
+    /// The approximate memory of the container or the host, in bytes. It is derived from the runtime's threshold for high memory
+    /// load, which is 90 % of that memory.
+    /// </summary>
     public static long Total => Info.HighMemoryLoadThresholdBytes / 9 * 10;
 
     /// <summary>Whether less than a quarter of the heap is free, and less than 128 MiB. Garbage counts as used.</summary>

@@ -14,7 +14,9 @@ internal sealed class Reservation : IDisposable
 
     public Action? Evict { get; }
 
-    /// <summary>Its place in the order of eviction. Only the pool changes this and the next three properties.</summary>
+    /// <summary>
+    /// The reservation's node in the pool's eviction list. Only the pool changes this and the next three properties.
+    /// </summary>
     public LinkedListNode<Reservation> Place { get; }
 
     public long Bytes { get; set; }
@@ -31,7 +33,10 @@ internal sealed class Reservation : IDisposable
     /// <param name="headroom">How many more bytes must stay free.</param>
     public bool TryAdd(long bytes, long headroom = 0) => Owner.Pool.TryChange(this, bytes, headroom);
 
-    /// <summary>Adds bytes that only save time, such as a cache. They may fill a quarter of the budget.</summary>
+    /// <summary>
+    /// Adds bytes that are optional and only save time, such as a cache. They are granted only while at most a quarter of the
+    /// whole budget is in use.
+    /// </summary>
     public bool TryAddSpare(long bytes) => Owner.Budget.Used + bytes <= Owner.Budget.Limit / 4 && TryAdd(bytes);
 
     /// <summary>Gives bytes back.</summary>

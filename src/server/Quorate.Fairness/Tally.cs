@@ -1,12 +1,16 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// A number of bytes that changes often, such as those of a connection's calls or of a queue. The budget follows it in steps, so
-/// most changes do not take its lock, and small calls and messages pass however short memory is.
+/// Counts a number of bytes that changes often, such as those of a connection's calls or of a queue. It updates its reservation
+/// in the budget only in coarse steps. So most changes do not take the budget's lock, and small calls and messages succeed
+/// however short memory is.
 /// </summary>
-/// <remarks><see cref="TryGrowTo"/>, <see cref="ShrinkTo"/> and <see cref="Clear"/> need the lock of their queue.</remarks>
+/// <remarks>
+/// The caller of <see cref="TryGrowTo"/>, <see cref="ShrinkTo"/> and <see cref="Clear"/> must hold the lock of the queue that is
+/// counted.
+/// </remarks>
 /// <param name="counted">An empty reservation, for the part of the sum that the budget counts.</param>
-/// <param name="step">The budget counts up to twice this many bytes less than the sum.</param>
+/// <param name="step">In bytes. The sum may exceed the reservation by up to twice this much.</param>
 internal sealed class Tally(Reservation counted, int step)
 {
     private readonly Lock _gate = new();
@@ -47,7 +51,10 @@ internal sealed class Tally(Reservation counted, int step)
         }
     }
 
-    /// <summary>Counts a queue of this size, up to <see cref="MemoryBudget.LargestQueue"/>. False if memory is short.</summary>
+    /// <summary>
+    /// Raises the count to the new size of the queue, but not beyond <see cref="MemoryBudget.LargestQueue"/>. Returns false if
+    /// memory is short.
+    /// </summary>
     public bool TryGrowTo(long bytes) => TryAdd(Math.Max(0, Math.Min(bytes, counted.Owner.Budget.LargestQueue) - Sum));
 
     public void ShrinkTo(long bytes) => Remove(Math.Max(0, Sum - bytes));

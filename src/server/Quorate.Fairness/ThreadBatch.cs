@@ -34,7 +34,8 @@ internal static class ThreadBatch
         {
             if (t_depth == 1 && t_begun < t_later?.Count)
             {
-                // An action has thrown. The others belong to other connections and loops, which would wait forever.
+                // An action has thrown. Run the remaining ones anyway: they belong to other connections and loops, which would
+                // otherwise wait forever.
                 End();
             }
             else if (--t_depth == 0)

@@ -5,7 +5,7 @@ namespace Quorate.Fairness;
 /// refuses new threads, as at a container's pids limit. It is thread-safe.
 /// </summary>
 /// <param name="most">The maximum number of threads.</param>
-/// <param name="kept">So many threads never end. The others end after a while without work.</param>
+/// <param name="kept">The number of threads that are kept even when idle. Further threads end after a while without work.</param>
 internal sealed class ThreadGroup(string name, int most, int kept)
 {
     private static readonly TimeSpan s_idleLimit = TimeSpan.FromSeconds(20);
@@ -116,6 +116,9 @@ internal sealed class ThreadGroup(string name, int most, int kept)
         return true;
     }
 
-    /// <param name="Complete">Runs when the thread counts as free, so that the caller's next work finds it.</param>
+    /// <param name="Complete">
+    /// Completes the caller's task. It runs only after the thread counts as free again, so that work which the caller posts next
+    /// can reuse the thread.
+    /// </param>
     private readonly record struct Item(Action Run, Action? Complete);
 }

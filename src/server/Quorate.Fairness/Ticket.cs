@@ -6,7 +6,7 @@ internal sealed class Ticket(AdmissionQueue queue, Reservation room, long bytes,
 {
     private TaskCompletionSource? _granted;
 
-    /// <summary>Empty until the ticket is granted.</summary>
+    /// <summary>The ticket's reservation in the pool of the admission queue. It is empty until the ticket is granted.</summary>
     public Reservation Room => room;
 
     /// <summary>The memory that the call expects to need.</summary>
@@ -14,7 +14,7 @@ internal sealed class Ticket(AdmissionQueue queue, Reservation room, long bytes,
 
     public long Number => number;
 
-    /// <summary>Null unless it waits.</summary>
+    /// <summary>The ticket's node in the list of waiting tickets; null if it does not wait.</summary>
     public LinkedListNode<Ticket>? Place { get; private set; }
 
     /// <summary>Completes when the ticket is granted or disposed.</summary>

@@ -3,7 +3,10 @@ namespace Quorate.Fairness;
 /// <summary>The jobs of one account that wait for a turn, and the time that the account has used.</summary>
 internal sealed class WaitingJobs
 {
-    /// <summary>One in this many turns goes to the job that has waited longest, so that low ranks starve no job.</summary>
+    /// <summary>
+    /// One in this many turns goes to the job that has waited longest. Otherwise a steady stream of short jobs, which rank first,
+    /// would starve a long one.
+    /// </summary>
     private const int TurnsPerOldest = 8;
 
     private static readonly Comparer<Waiting> s_byRank = Comparer<Waiting>.Create(static (left, right) =>
@@ -17,7 +20,7 @@ internal sealed class WaitingJobs
     private long _added;
     private long _taken;
 
-    /// <summary>In the units of the scheduler's clock.</summary>
+    /// <summary>The processor time that the account has used, in the units of the scheduler's clock.</summary>
     public long Used { get; set; }
 
     public int Count => _byRank.Count;

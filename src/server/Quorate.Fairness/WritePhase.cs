@@ -3,7 +3,9 @@ namespace Quorate.Fairness;
 /// <summary>The points that a write passes on the member that received it.</summary>
 internal enum WritePhase
 {
-    /// <summary>It has left the member's queues for the log, or for the leader.</summary>
+    /// <summary>
+    /// The write has left the member's queues, and was passed to Raft to be appended to the log or forwarded to the leader.
+    /// </summary>
     Proposed,
 
     /// <summary>The member has learned that a majority has it on disk. Its own copy may not be synced yet.</summary>

@@ -17,10 +17,15 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     /// <summary>How long after their last write clients still count as writing. It is also the longest pause.</summary>
     private static readonly TimeSpan s_quiet = TimeSpan.FromSeconds(1);
 
-    /// <summary>What an urgent job pauses for each write. From about 1,300 writes a second, that is the whole pause.</summary>
+    /// <summary>
+    /// An urgent job pauses at most this long for each write since its previous step. From about 1,300 writes a second on, that
+    /// limit exceeds the normal pause and has no effect.
+    /// </summary>
     private static readonly TimeSpan s_pausePerWrite = TimeSpan.FromMilliseconds(0.5);
 
-    /// <summary>A longer step shows that the disk has little to spare.</summary>
+    /// <summary>
+    /// A step that takes longer than this shows that the disk is busy. Even an urgent job then takes the full pause.
+    /// </summary>
     private static readonly TimeSpan s_slowStep = TimeSpan.FromMilliseconds(50);
 
     private long _revision = keyspace.Revision;
@@ -65,8 +70,8 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     }
 
     /// <summary>
-    /// For a job on the thread pool: counts bytes that it has read, and pauses after each MiB. The first 64 MiB are free, because
-    /// a short job is best over quickly.
+    /// Counts bytes that a job on the thread pool has read, and pauses after each MiB. There are no pauses during the first 64
+    /// MiB, so that a short job ends quickly.
     /// </summary>
     public async ValueTask CountAsync(long bytes, CancellationToken cancellation)
     {
@@ -85,7 +90,10 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
         (_credit, _began, _waited) = (BytesPerStep, time.GetTimestamp(), TimeSpan.Zero);
     }
 
-    /// <summary>Until the result is disposed, the job waits for a receiver or a turn. That counts as part of its pause.</summary>
+    /// <summary>
+    /// Marks the time until the result is disposed as waiting, for example for a slow receiver or for a turn of the scheduler.
+    /// That time counts towards the pause and not as work.
+    /// </summary>
     internal Wait BeginWait() => new(this, time.GetTimestamp());
 
     private void EndWait(long began) => _waited += time.GetElapsedTime(began);

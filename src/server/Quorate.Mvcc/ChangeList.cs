@@ -3,12 +3,15 @@ using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc;
 
-/// <summary>The changes of one revision. A request can delete any number of keys, so deletions take no object each.</summary>
+/// <summary>
+/// The changes of one revision. A request can delete any number of keys, so a large deletion is stored as compact lists of
+/// <see cref="Tombstones"/> and not as one object per key.
+/// </summary>
 /// <param name="items">Each is a <see cref="Change"/> or a list of <see cref="Tombstones"/>.</param>
 /// <param name="count">The number of changes in them.</param>
 internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Change>
 {
-    /// <summary>The index of each item's first change; null if each has one change.</summary>
+    /// <summary>The index of each item's first change; null if every item is a single change.</summary>
     private readonly int[]? _starts = count == items.Length ? null : StartsOf(items);
 
     public int Count => count;

@@ -6,20 +6,31 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// The pass over the history with which a compaction begins. It reads each row once, in the order of the revisions, to add it to
-/// the compaction's hash and to decide whether it is obsolete. Rows are deleted in the same order, so that neighbours leave their
-/// page in one commit, and a crash never leaves a key without its tombstone.
+/// the compaction's hash and to decide whether it is obsolete. Rows are deleted in the same order, so neighbouring rows leave
+/// their page in one commit. A tombstone is thus never deleted before the older rows of its key. Otherwise a crash in between
+/// would bring the deleted key back.
 /// </summary>
 /// <remarks>
-/// The scan waits for the disk, so the committer runs it. The applier dequeues <see cref="Obsolete"/>, and reads the hash after
-/// the volatile <see cref="IsComplete"/>. The index does not lose revisions before then.
+/// The scan waits for the disk, so the committer runs it. The applier dequeues <see cref="Obsolete"/>, and reads the hash only
+/// after it has seen the volatile <see cref="IsComplete"/>. The compaction removes nothing from the index before then, so the
+/// scan can rely on the index.
 /// </remarks>
-/// <param name="previous">The revision of the compaction before; null after a restart, when rows of the hash may be gone.</param>
+/// <param name="previous">
+/// The revision of the previous compaction. It is null if this one resumes after a restart: some rows may be deleted already, so
+/// no hash is computed.
+/// </param>
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
-    /// <summary>A step continues to the end of its last revision, unless that makes it this many times as long.</summary>
+    /// <summary>
+    /// A step normally continues to the end of its last revision. It stops within a revision once it has read this many times its
+    /// usual amount.
+    /// </summary>
     private const long MaxOverrun = 8;
 
-    /// <summary>Null if memory is too short for it. Each row's key is then looked up.</summary>
+    /// <summary>
+    /// The revisions of the puts that the compaction keeps. It is null if memory is too short for that list, and each row's key
+    /// is then looked up in the index.
+    /// </summary>
     private KeptRevisions? _kept = state.Packer.IsTight ? null : new(state.Index, revision);
 
     private HistoryHash? _hash;
@@ -87,8 +98,10 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     }
 
     /// <summary>
-    /// A row is kept if it is its key's last one up to the revision, and no earlier tombstone (spec 02 §1). After a restart the
-    /// index is compacted already, and lacks even the tombstones that are kept. So those are kept unless it has a later row.
+    /// Whether the compaction keeps a row (spec 02 §1). It keeps the last row of each key up to its revision, unless that is a
+    /// tombstone of an earlier revision. After a restart the index is compacted already, and lacks even the tombstones whose rows
+    /// are kept. So a tombstone of the compacted revision need not be in the index: it is kept unless the index has a later
+    /// change of its key in the same revision.
     /// </summary>
     private bool IsKept(Revision row, ReadOnlySpan<byte> value) => row.IsTombstone
         ? row.Main == revision && LastOf(value).CompareTo(row) <= 0

@@ -17,14 +17,17 @@ internal sealed class Compactions(Backend backend, HeapPlan heap, Action<KeyHash
 {
     private const int MaxHashes = 10;
 
-    /// <summary>Beyond this number of waiting compactions the oldest is skipped: the later ones remove its rows too.</summary>
+    /// <summary>
+    /// At most this many compactions wait. If another arrives, the oldest waiting one is skipped, because any later compaction
+    /// removes its rows too.
+    /// </summary>
     private const int MaxWaitingCompactions = 4;
 
     private readonly Queue<(long Revision, long Previous)> _waitingCompactions = [];
     private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
     private volatile CompactionScan? _scan;
 
-    /// <summary>Null until the scan is complete.</summary>
+    /// <summary>The compaction of the key index. It is null until the scan of the rows is complete.</summary>
     private IndexCompaction? _ofIndex;
     private long _compactedRows;
 
@@ -89,7 +92,8 @@ internal sealed class Compactions(Backend backend, HeapPlan heap, Action<KeyHash
             return null;
         }
 
-        // Read this before the queue, which is final only once the scan is complete.
+        // Read the flag before emptying the queue. In the other order, the scan could add its last rows and complete in between,
+        // and those rows would never be deleted.
         bool isScanned = scan.IsComplete;
         while (scan.Obsolete.TryDequeue(out (List<Revision> Rows, int Seen) step))
         {

@@ -41,7 +41,9 @@ internal sealed class HistoryHash
     public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value) =>
         Add(main, sub, isTombstone, value, isNewest: null);
 
-    /// <param name="isNewest">Whether it is its key's last row up to the hashed revision; null to look that up.</param>
+    /// <param name="isNewest">
+    /// Whether the row is the last one of its key up to the hashed revision; null to look that up in the index.
+    /// </param>
     public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value, bool? isNewest)
     {
         if (main > _at)

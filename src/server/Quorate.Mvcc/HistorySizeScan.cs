@@ -45,7 +45,7 @@ internal sealed class HistorySizeScan
     /// <summary>Receives each key that has a counted revision.</summary>
     public SpaceTally? Tally { get; init; }
 
-    /// <summary>Spares the reading of the rows that it knows.</summary>
+    /// <summary>A cache of value lengths. Rows that are in it need not be read from the database.</summary>
     public ValueLengths? Lengths { get; init; }
 
     /// <summary>Whether a later compaction began before the last step ended.</summary>
@@ -83,7 +83,8 @@ internal sealed class HistorySizeScan
                 }
                 else if (_key?.RevisionAt(0)?.Main > Revision)
                 {
-                    // Later keys do not count, or the scan could never end while a client creates keys quickly.
+                    // A key that was created after the scan's revision does not count towards the step. Otherwise the scan might
+                    // never end while a client creates keys quickly.
                     (items, _key) = (items + 1, null);
                 }
             }
@@ -122,7 +123,7 @@ internal sealed class HistorySizeScan
 
     private void Add(Revision revision, BackendView rows, BoltFinder? finder)
     {
-        // A compaction that is still running has not yet removed these from the index.
+        // The last compaction does not keep this revision. It is in the index only because that compaction is still running.
         if (revision.Main <= Compacted && revision != _keptByCompaction)
         {
             return;

@@ -6,7 +6,10 @@ namespace Quorate.Mvcc;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IKeyLeases
 {
-    /// <summary>Whether a key may have been attached to a lease that does not exist, since the leases were last read.</summary>
+    /// <summary>
+    /// Whether <c>Attach</c> may have ignored a key, because its lease did not exist, since the leases were last loaded. The row
+    /// of such a key names a lease, although <c>LeaseOf</c> returns 0.
+    /// </summary>
     internal bool MayHaveIgnoredKey => true;
 
     bool Exists(long lease);

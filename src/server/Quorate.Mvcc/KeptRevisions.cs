@@ -4,13 +4,14 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// The puts that a compaction keeps, in the order of the rows. Looking up each row's key instead would miss the processor's
-/// cache at every level of a large index. It takes 12 bytes per key, in sorted runs that are merged as the rows pass.
+/// The revisions of the puts that a compaction keeps, sorted like the rows of the database. The alternative, looking up each
+/// row's key, would miss the processor's cache at every level of a large index. The list takes 12 bytes per key. It consists of
+/// sorted runs, which are merged while the compaction asks for one row after the other.
 /// </summary>
 /// <param name="at">The revision of the compaction.</param>
 internal sealed class KeptRevisions(KeyIndex index, long at)
 {
-    /// <summary>Collecting and sorting this many takes a few milliseconds.</summary>
+    /// <summary>The number of keys in one sorted run. Collecting and sorting them takes a few milliseconds.</summary>
     public const int KeysPerRun = 32 * 1024;
 
     private readonly PriorityQueue<ArraySegment<Place>, Place> _runs = new();
@@ -33,7 +34,8 @@ internal sealed class KeptRevisions(KeyIndex index, long at)
                     _run.Add(new Place(kept.Main, kept.Sub));
                 }
 
-                // Later keys do not count, or the walk could never end while a client creates keys quickly.
+                // A key that was created after the compaction's revision does not count towards the step. Otherwise the walk
+                // might never end while a client creates keys quickly.
                 count += kept.Main > 0 ? 1 : 0;
             }
         }

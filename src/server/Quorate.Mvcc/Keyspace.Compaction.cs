@@ -62,7 +62,8 @@ public sealed partial class Keyspace
     /// <summary>Looks for obsolete rows among some more rows, and returns how many it has read. The committer calls it.</summary>
     public int ScanCompacted(int rows)
     {
-        // Take the scan first: a view from before its start could lack its last rows.
+        // Read the scan before taking the view. A view from before the compaction began could lack the last rows that the scan
+        // has to visit.
         if (_compactions.Scan is not { IsComplete: false } scan)
         {
             return 0;

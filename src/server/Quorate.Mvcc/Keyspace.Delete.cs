@@ -53,7 +53,10 @@ public sealed partial class Keyspace
         return response;
     }
 
-    /// <summary>The tree cannot be walked while it changes, and a list of all keys might not fit into memory.</summary>
+    /// <summary>
+    /// Returns the next live keys of a range, at most <c>DeletedAtOnce</c>. A deletion works in such portions because the index
+    /// cannot be walked while it changes, and a list of all keys might not fit into memory.
+    /// </summary>
     private List<KeyEntry> SomeLiveKeys(KeyRange range, byte[] from)
     {
         if (range.IsSingleKey)

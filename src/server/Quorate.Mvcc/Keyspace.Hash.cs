@@ -31,9 +31,9 @@ public sealed partial class Keyspace
 
     /// <summary>
     /// Whether all versions of etcd compute the same hash at a revision from the same keys (spec 03 §4.5). They do not at the
-    /// revision of the last compaction, which some answer from memory. Nor do they if the set of kept rows can be empty, because
-    /// the hash then depends on how far the compaction has come. That set lacks a key that was deleted and put again at the
-    /// revision.
+    /// revision of the last compaction, for which some versions return a remembered hash. Nor do they if etcd's set of the rows
+    /// to keep at that revision can be empty, because its hash then depends on how far the compaction has come. That set lacks a
+    /// key that was deleted and put again within the revision, so some other key must exist.
     /// </summary>
     internal bool HasPortableHash(long revision)
     {

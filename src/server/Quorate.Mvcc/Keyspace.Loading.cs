@@ -45,7 +45,10 @@ public sealed partial class Keyspace
         Replaced?.Invoke();
     }
 
-    /// <summary>Returns null if a row may name a lease that does not exist, because the lessor ignores such a key.</summary>
+    /// <summary>
+    /// Returns an object that finds the lease of a key without reading its row. Returns null if a row may name a lease that does
+    /// not exist: the lessor ignores such a key, so its answer would differ from the row.
+    /// </summary>
     private Reading.LeaseLookup? LeaseLookupOf(StoreState state) =>
         _leases.MayHaveIgnoredKey ? null : new(state.Index, _leases.LeaseOf);
 
@@ -54,7 +57,9 @@ public sealed partial class Keyspace
         long compacted = Math.Max(_compactions.FinishedInDatabase, _compactions.ScheduledInDatabase);
         StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
 
-        // Clients must not be shed for memory that packing would free. That is no reason to end slow readers, though.
+        // The packer works harder the fuller memory is. Report it as full also when clients are running out of room, so that none
+        // is disconnected for memory that packing would free. Cap that figure at Urgent, above which the packer would end slow
+        // readers.
         state.Packer.Fullness = () => Math.Max(Heap.Fullness,
             Math.Min(Indexing.IndexPacker.Urgent, Heap.DataBytes / (Heap.DataBytes + Math.Max(1.0, Heap.ClientRoom))));
         state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
@@ -64,7 +69,8 @@ public sealed partial class Keyspace
 
     private double HeldByReaders()
     {
-        // A hold that nobody needs must not keep a compaction from freeing memory.
+        // The state from before the last compaction is kept only for the previous values of events, which are optional. Give it
+        // up if it would keep the compaction from freeing memory.
         if (OldStates.BeforeCompaction is { Pages: not null } optional
             && OldStates.ShareOfIndex(Keys) > Indexing.IndexPacker.SparedShare)
         {

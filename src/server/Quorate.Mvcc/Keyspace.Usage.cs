@@ -39,7 +39,10 @@ public sealed partial class Keyspace
             .Sum(entry => TombstoneSize(entry.KeyLength));
     }
 
-    /// <summary>The same for one key. Long keys can leave half of each page unused.</summary>
+    /// <summary>
+    /// An upper bound of the bytes that the deletion of one key adds to the database. The key counts twice, because long keys can
+    /// leave half of each page unused.
+    /// </summary>
     internal static long TombstoneSize(int keyLength) => 48 + (2L * keyLength);
 
     internal bool HasKey(ReadOnlySpan<byte> key) =>
@@ -60,7 +63,7 @@ public sealed partial class Keyspace
         }
     }
 
-    /// <summary>Like <see cref="BeginRead"/>, for a reader that needs no rows.</summary>
+    /// <summary>Returns the current index and revision, like <see cref="BeginRead"/>, for a reader that needs no rows.</summary>
     private (KeyIndexView Keys, long Revision) Current()
     {
         StoreState state = State;

@@ -9,9 +9,10 @@ namespace Quorate.Mvcc;
 /// Keyspace.Put.cs, Keyspace.Delete.cs and Keyspace.Txn.cs.
 /// </summary>
 /// <remarks>
-/// For the key-value pairs in a response, the applier only notes what is to be read, and at which moment: reading has no effect
-/// on the store, and may take any time and memory. So members without the caller skip it, and the member with the caller reads
-/// afterwards, as for a range.
+/// Some responses to writes contain key-value pairs, such as previous values. The applier does not read these, because that could
+/// take any amount of time and memory. It only notes which range is to be read at which position in the history. The member that
+/// the client is connected to reads the pairs afterwards, as for a range request. The other members skip the reading, which has
+/// no effect on the store.
 /// </remarks>
 public sealed partial class Keyspace
 {
@@ -60,6 +61,11 @@ public sealed partial class Keyspace
     }
 
     /// <summary>Completes a revision: makes it visible to readers and notifies watchers.</summary>
+    /// <remarks>
+    /// The order matters to readers, which use no lock. The rows and the index are complete before the revision is published, so
+    /// a reader that sees the revision finds all its changes. Watchers are notified last, so a watcher that has to read this
+    /// revision from the store finds it there.
+    /// </remarks>
     private void CompleteRevision()
     {
         if (_changes.Count == 0)
@@ -82,7 +88,8 @@ public sealed partial class Keyspace
         var newest = new ReadPosition(response.Read.Revision, changes);
         foreach ((IMessage part, RangeRequest request, ReadPosition position) in reads)
         {
-            // Only for a whole revision can the index count the keys of a range.
+            // A read after the last change of the revision sees the whole revision. Say so, because only then can the index count
+            // the keys of the range without visiting them.
             foreach (int work in response.StepsOf(part, request, position == newest ? new ReadPosition(newest.Main) : position))
             {
                 yield return work;

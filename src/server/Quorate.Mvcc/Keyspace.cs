@@ -47,7 +47,10 @@ public sealed partial class Keyspace
     /// <summary>The number of keys that exist at the current revision.</summary>
     public long KeyCount => State.Index.Published.Live;
 
-    /// <summary>For callers of <see cref="RangeResult.SendSlowly"/>.</summary>
+    /// <summary>
+    /// The limits on slow responses for programs that call <see cref="RangeResult.SendSlowly"/>. The server itself uses
+    /// <c>OldStates</c>.
+    /// </summary>
     public SlowReads SlowReads { get; } = new(TimeProvider.System);
 
     internal HeapPlan Heap { get; }

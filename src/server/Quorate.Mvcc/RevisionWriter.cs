@@ -3,15 +3,18 @@ using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc;
 
-/// <summary>Passes the changes of one revision to the database, and collects them for watchers. It is the applier's.</summary>
+/// <summary>
+/// Passes the changes of one revision to the database, and collects them for watchers. Only the applier uses it.
+/// </summary>
 internal sealed class RevisionWriter(Backend backend)
 {
-    /// <summary>The room for changes that stays allocated after a large revision.</summary>
+    /// <summary>After a large revision, the list of changes shrinks back to this capacity.</summary>
     private const int KeptChanges = 4096;
 
     /// <summary>
-    /// A revision copies its deleted keys up to about this many bytes, and then uses <see cref="Tombstones"/>. Those keep whole
-    /// runs of the index in memory, which a few keys are not worth.
+    /// Up to about this many bytes, each deleted key of a revision is copied into a change of its own. Further keys go into
+    /// <see cref="Tombstones"/>, which refer to the index instead. Those keep whole packed runs of the index in memory, which
+    /// does not pay for a few keys.
     /// </summary>
     private const int MaxCopiedBytes = 256 << 10;
 

@@ -7,8 +7,9 @@ using Quorate.Protocol.SpaceUse;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// Measures what fills a database, in short steps. It pins no pages between them, so a compaction can remove rows that it has yet
-/// to count. It then starts over, but not without end: the last attempt continues, and its result is marked as approximate.
+/// Measures which keys fill a database, in short steps. It holds no read transaction between the steps, so a compaction can
+/// remove rows that it has yet to count. The scan then starts over, up to <c>MaxAttempts</c> times. The last attempt continues
+/// despite a compaction, and its result is marked as approximate.
 /// </summary>
 internal sealed class SpaceScan
 {

@@ -7,10 +7,15 @@ namespace Quorate.Mvcc;
 /// <summary>Builds the state of a keyspace from its database.</summary>
 internal static class StoreLoader
 {
-    /// <summary>In bytes, besides its key: what a lease takes in a growing dictionary until the lessor gets it.</summary>
+    /// <summary>
+    /// The memory in bytes, in addition to the key itself, that a leased key takes in a temporary dictionary until the lessor
+    /// receives it.
+    /// </summary>
     private const int AttachmentSize = 120;
 
-    /// <summary>The plan learns the size of the new index in steps of this many bytes.</summary>
+    /// <summary>
+    /// The growing size of the new index is reported to the <c>HeapPlan</c> whenever it has changed by this many bytes.
+    /// </summary>
     private const int ReportStep = 128 * 1024;
 
     /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>

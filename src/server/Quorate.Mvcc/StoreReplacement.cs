@@ -3,11 +3,17 @@ using Quorate.Mvcc.Reading;
 
 namespace Quorate.Mvcc;
 
-/// <summary>Ends the state that a snapshot replaces: when the next one is loaded, or earlier if that needs its memory.</summary>
+/// <summary>
+/// Retires the <c>StoreState</c> that a snapshot replaces. That normally happens when the new state is completely loaded, but
+/// earlier if the new index needs the memory of the old one.
+/// </summary>
 /// <param name="exchangeOthers">Replaces other data that reads depend on.</param>
 internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, OldStates holds, Action? exchangeOthers)
 {
-    /// <summary>The leases of the new keys, as long as the lessor still serves the old ones; null afterwards.</summary>
+    /// <summary>
+    /// The lease of each key in the new store. They are collected here while the lessor still serves the old store. It is null
+    /// once the lessor has switched.
+    /// </summary>
     private Dictionary<byte[], long>? _leaseByKey = new(ByteOrder.Instance);
 
     public void SetLease(ReadOnlySpan<byte> key, long lease)
@@ -26,15 +32,19 @@ internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, OldSta
         }
     }
 
-    /// <summary>Frees the old index, also from the reads that still use it.</summary>
+    /// <summary>Frees the memory of the old index, and ends the long reads that still use it.</summary>
     public void MakeRoom()
     {
-        // This comes first: ending a hold takes its lock, whose owner could soon be waiting for the next state.
+        // End the reads before new readers are made to wait. Ending a read takes its lock. If the owner of that lock were already
+        // waiting for the next state, which this thread is loading, both would wait forever.
         holds.EndReadsOfIndex();
         EndOld();
     }
 
-    /// <summary>Lets new readers wait, and switches everything but the keys. Further calls do nothing.</summary>
+    /// <summary>
+    /// Makes new readers wait for the next state, drops the old index, and switches the leases and other data to the new
+    /// database. Further calls do nothing.
+    /// </summary>
     public void EndOld()
     {
         if (_leaseByKey is null)
@@ -42,7 +52,8 @@ internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, OldSta
             return;
         }
 
-        // A reader checks for the ending after it has taken its view, so it never uses the empty one.
+        // Set the flag before clearing the index. A reader takes its view of the index first and checks the flag afterwards, so a
+        // reader that has got the empty index always sees the flag, and tries again.
         old.BeginEnding();
         old.Leases?.End();
         old.Index.Clear();

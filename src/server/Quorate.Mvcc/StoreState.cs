@@ -26,7 +26,10 @@ internal sealed class StoreState(KeyIndex index)
 
     public IndexPacker Packer { get; } = new(index);
 
-    /// <summary>Null if the lessor does not know the lease of every key. It is set before the state is published.</summary>
+    /// <summary>
+    /// Finds the lease of a key without reading its row; null if the lessor does not know the lease of every key. It is set
+    /// before the state is published.
+    /// </summary>
     public Reading.LeaseLookup? Leases { get; set; }
 
     public long Revision

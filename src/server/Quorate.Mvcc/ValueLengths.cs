@@ -16,13 +16,19 @@ internal sealed class ValueLengths(Keyspace keyspace, int capacity)
     private const int SubBits = 11;
     private const int LengthBits = 21;
 
-    /// <summary>Sorted. Each has the main revision less <see cref="_base"/>, the sub revision, and the length.</summary>
+    /// <summary>
+    /// The cached rows in ascending order. Each number packs, from the highest bits down, the main revision minus
+    /// <see cref="_base"/>, the sub-revision, and the length of the value.
+    /// </summary>
     private readonly List<ulong> _rows = new(capacity);
     private readonly long _base = Math.Max(0, keyspace.Revision - int.MaxValue);
     private readonly long _last = keyspace.Revision;
     private long _next;
 
-    /// <summary>Estimates the rows in the database. Returns 0 if the ranges have too few of the keys to justify a pass.</summary>
+    /// <summary>
+    /// Returns the capacity for a scan of some ranges, which is an estimate of the number of rows in the database. Returns 0 if
+    /// the ranges have at most half of all keys, because a pass over all rows does not pay then.
+    /// </summary>
     public static int CapacityFor(Keyspace keyspace, IReadOnlyList<KeyRange> ranges)
     {
         long keys = keyspace.CountEntries([], null);
@@ -46,7 +52,8 @@ internal sealed class ValueLengths(Keyspace keyspace, int capacity)
         {
             view.VisitRows(current, (main, sub, isTombstone, row) =>
             {
-                // The next step can only begin with a main revision, so the rest of a very large one is skipped.
+                // A step can begin only at the start of a main revision. So if this one stops within a very large revision, the
+                // rest of that revision is not cached.
                 bool isTooLarge = sub >> SubBits != 0 || bytes >= BackgroundPace.BytesPerStep;
                 if (isTooLarge || main > _last || (items-- <= 0 && main > current))
                 {

@@ -70,7 +70,8 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
                     key => key.ExportSubjectPublicKeyInfo());
                 if (ec.KeySize != (method[2..] == "512" ? 521 : int.Parse(method.AsSpan(2), CultureInfo.InvariantCulture)))
                 {
-                    // Like etcd's, such a member starts, but no client can log in there (spec 03 §6.5).
+                    // The key's curve does not fit the signing method. Like etcd, the member starts anyway, but no client can log
+                    // in there (spec 03 §6.5).
                     return new(_ => throw new AuthException("key is invalid"), (_, _) => false);
                 }
 

@@ -12,10 +12,12 @@ namespace Quorate.Auth.Tokens;
 /// </summary>
 internal sealed class JwtTokens : ITokens
 {
-    /// <summary>At this number of verified tokens all are forgotten.</summary>
+    /// <summary>The cache of verified tokens is cleared each time this many have been added, which bounds its memory.</summary>
     private const int MaxVerified = 4096;
 
-    /// <summary>The tokens whose signature was verified. That takes far longer than the rest of a small call.</summary>
+    /// <summary>
+    /// A cache of the tokens whose signature was verified. A verification takes far longer than the rest of a small call.
+    /// </summary>
     private readonly ConcurrentDictionary<string, Claims> _verified = new(StringComparer.Ordinal);
     private readonly TimeProvider _time;
     private readonly string _method;

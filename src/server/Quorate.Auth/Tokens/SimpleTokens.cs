@@ -17,7 +17,7 @@ namespace Quorate.Auth.Tokens;
 /// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
 internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokens
 {
-    /// <summary>In bytes: a token with its places in the tables.</summary>
+    /// <summary>The memory of one token in bytes, including its entries in the tables.</summary>
     public const int TokenSize = 200;
 
     private const string Letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -32,12 +32,15 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     /// <summary>The tokens of each user, in the order in which they are considered for eviction.</summary>
     private readonly Dictionary<string, Queue<Entry>> _byUser = [];
 
-    /// <summary>The longest of those queues, as far as the logins since the last sweep have shown.</summary>
+    /// <summary>
+    /// The longest queue in <c>_byUser</c>, from which a token is evicted at the limit. It is exact after a sweep, and updated
+    /// only at logins in between.
+    /// </summary>
     private Queue<Entry> _longest = [];
     private int _count;
     private long _sweptAt = time.GetTimestamp();
 
-    /// <summary>Includes expired tokens that are not deleted yet.</summary>
+    /// <summary>The number of tokens, including expired ones that are not deleted yet.</summary>
     public int Count => _count;
 
     public string NewPrefix() => RandomNumberGenerator.GetString(Letters, PrefixLength);
@@ -90,7 +93,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     /// <summary>Evicts tokens after their limit has fallen, each from the user who then has the most.</summary>
     public void Trim()
     {
-        // A login may exceed the limit by a part of a token.
+        // Tolerate one token above the limit, because Assign checks the limit before it adds one.
         if (_count - 1 - (maxBytes?.Invoke() / TokenSize) is not (> 0 and long excess))
         {
             return;
@@ -125,7 +128,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         }
     }
 
-    /// <summary>Only frees memory, so a few times per lifetime is enough.</summary>
+    /// <summary>
+    /// Deletes expired tokens. <c>Resolve</c> refuses them anyway, so this only frees memory, and running it four times per time
+    /// to live is enough.
+    /// </summary>
     private void Sweep()
     {
         long now = time.GetTimestamp();
@@ -171,7 +177,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
     private sealed class Entry(string token, string user, long lastUse)
     {
-        /// <summary>One use says nothing, because a client that logs in for each call uses each token once.</summary>
+        /// <summary>
+        /// The number of uses from which a token counts as still in use. One use is not enough, because a client that logs in for
+        /// each call uses each of its tokens once.
+        /// </summary>
         public const int Reused = 2;
 
         public string Token => token;

@@ -9,8 +9,8 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// Users, roles and members as lines of text: what each is called, a tab, and all else. A watch does not tell them, so a
-/// backup reads them again and again, and compares these lines.
+/// Describes users, roles and members as lines of text. Each line has the name of the object, a tab, and its properties. A watch
+/// does not report changes of these objects, so a backup reads them at intervals and compares the lines.
 /// </summary>
 internal static class AdministrationText
 {
@@ -20,7 +20,7 @@ internal static class AdministrationText
     /// <summary>A quoted name or key with more characters is abbreviated.</summary>
     private const int MaxQuoted = 100;
 
-    /// <summary>A quoted name has none.</summary>
+    /// <summary>Separates the name from the properties in a line. A quoted name never contains a tab.</summary>
     private const char Separator = '\t';
 
     public static string Describe(Member member) => $"{Members}{member.ID:x}{Separator}"
@@ -42,7 +42,9 @@ internal static class AdministrationText
     /// <summary>The digest of users and roles alone.</summary>
     public static ByteString AccountsDigest(Administration state) => Digest(state, state.Lines.Where(line => !IsMember(line)));
 
-    /// <summary>Whether there are users, in a cluster that does not tell when their passwords change.</summary>
+    /// <summary>
+    /// Whether passwords may have changed unnoticed: the cluster has users, but reports no auth revision, as in etcd 3.4.
+    /// </summary>
     public static bool HidesPasswordChanges(Administration state) =>
         state.AuthRevision == 0 && state.Lines.Any(line => line.StartsWith(Users, StringComparison.Ordinal));
 
@@ -82,8 +84,9 @@ internal static class AdministrationText
     private static string Quote(string name) => Quote(Encoding.UTF8.GetBytes(name));
 
     /// <summary>
-    /// Gives only the beginning and a digest of a long text, so that the lines take less memory than a member needs for the same
-    /// users and roles. A restore takes those from a snapshot, and never from the lines.
+    /// Quotes a name or a key. A long one is shortened to its beginning and a digest, so that the lines take less memory than a
+    /// member needs for the same users and roles. Nothing is lost by that, because a restore takes users and roles from a
+    /// snapshot and never from these lines.
     /// </summary>
     private static string Quote(ReadOnlySpan<byte> text)
     {

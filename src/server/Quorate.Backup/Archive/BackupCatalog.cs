@@ -4,7 +4,9 @@ using Quorate.CommandLine;
 
 namespace Quorate.Backup.Archive;
 
-/// <summary>The histories that one listing of a backup shows. A backup may run meanwhile.</summary>
+/// <summary>
+/// The series of a backup, as one listing of its store shows them. A running backup may add and delete files after the listing.
+/// </summary>
 internal sealed class BackupCatalog
 {
     private BackupCatalog(IBackupStore store)
@@ -28,13 +30,13 @@ internal sealed class BackupCatalog
 
     public IBackupStore Store { get; }
 
-    /// <summary>The oldest first, with those that have expired.</summary>
+    /// <summary>All series, oldest first, including those that have expired.</summary>
     public IReadOnlyList<BackupSeries> All { get; }
 
-    /// <summary>Those that have not expired, the oldest first.</summary>
+    /// <summary>The series that have not expired, oldest first.</summary>
     public IReadOnlyList<BackupSeries> Histories { get; }
 
-    /// <summary>Those with a base snapshot, the oldest first.</summary>
+    /// <summary>The series that have a base snapshot and so can be restored, oldest first.</summary>
     public IReadOnlyList<BackupSeries> Restorable { get; }
 
     /// <exception cref="BackupException">The store has no backup, or one that this version cannot read in full.</exception>
@@ -50,7 +52,9 @@ internal sealed class BackupCatalog
     public static BackupCatalog LoadClaimed(IBackupStore store) => new(store);
 
     /// <summary>Makes the caller the only writer of a backup, or of an empty store, until the result is disposed.</summary>
-    /// <exception cref="BackupException">Another backup runs there, or it is something else.</exception>
+    /// <exception cref="BackupException">
+    /// Another backup writes to the store, or the store is neither a backup nor empty.
+    /// </exception>
     public static IDisposable Claim(IBackupStore store)
     {
         IReadOnlyList<string> names = store.ListTop();
@@ -78,8 +82,8 @@ internal sealed class BackupCatalog
             $"the backup has no series {GoText.Quote(name)} to restore. It has:\n{Describe(Restorable)}");
 
     /// <summary>
-    /// Says why a series is not of the cluster that the backup followed before. Null if nothing says so, or if the operator has
-    /// accepted it.
+    /// Returns the reason why a series seems to come from another cluster than the series before it, or from an older state of
+    /// that cluster. Returns null if there is no sign of that, or if the operator has accepted the series.
     /// </summary>
     public string? WhyUnexpected(BackupSeries series)
     {
@@ -90,11 +94,11 @@ internal sealed class BackupCatalog
 
         if (series.LastNumber > 0)
         {
-            // It holds also in a copy that lacks the earlier series.
+            // The reason is recorded in the series' own files, so it is known even in a copy that lacks the earlier series.
             return series.Head.Unexpected is { Length: > 0 } reason ? reason : null;
         }
 
-        // Old files do not say it.
+        // Files of the old format, without segment numbers, do not record the reason. Compare with the previous series instead.
         if (Restorable.LastOrDefault(other => other.Number < series.Number) is not { } before)
         {
             return null;
@@ -106,11 +110,11 @@ internal sealed class BackupCatalog
             : WhyUnexpected(before);
     }
 
-    /// <summary>Whether the operator has accepted a later series, which can be restored.</summary>
+    /// <summary>Whether a series is superseded, because the operator has accepted a later one that can be restored.</summary>
     public bool IsReplaced(BackupSeries series) => Restorable.Any(later => later.Number > series.Number && later.IsAccepted);
 
     /// <summary>Records that the newest series replaces those before it. The store must be claimed.</summary>
-    /// <exception cref="BackupException">It is not the newest one, or cannot be restored yet.</exception>
+    /// <exception cref="BackupException">The named series is not the newest one, or cannot be restored yet.</exception>
     public void Accept(string name, TimeProvider time)
     {
         BackupSeries series = Find(name);

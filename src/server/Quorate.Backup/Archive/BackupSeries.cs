@@ -9,10 +9,15 @@ namespace Quorate.Backup.Archive;
 /// </summary>
 internal sealed class BackupSeries
 {
-    /// <summary>So many segments are requested at once, since each request to an object store takes its time.</summary>
+    /// <summary>
+    /// The number of segments that are opened in advance, concurrently, because each request to an object store has a high
+    /// latency.
+    /// </summary>
     private const int OpenedAhead = 8;
 
-    /// <summary>A larger file is not opened before it is needed: its server might not wait.</summary>
+    /// <summary>
+    /// A segment above this size in bytes is not opened in advance, because the server might close a download that is not read.
+    /// </summary>
     private const long SmallFile = 1 << 20;
 
     private readonly int _lastSegment;
@@ -23,7 +28,8 @@ internal sealed class BackupSeries
     {
         (Store, Number, Files) = (store, number, files);
 
-        // A series that has expired as a whole leaves only its mark, which need not be read.
+        // Read each expiry marker to verify it. That is not necessary if the marker is the only file, because the whole series
+        // has then expired and been deleted.
         Expiries = [.. files.Keys.Select(ParseExpiry).OfType<Expiry>().Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
         Current = [.. files.Keys.Where(name => Expiries is not [.., var last] || !last.Covers(name))];
@@ -43,35 +49,38 @@ internal sealed class BackupSeries
 
     public string Path => Store.PathOf(Name);
 
-    /// <summary>The stored length of each file, also of those that have expired.</summary>
+    /// <summary>The stored length of each file by its name, including files that have expired but are not yet deleted.</summary>
     public IReadOnlyDictionary<string, long> Files { get; }
 
     /// <summary>The names of the files that have not expired.</summary>
     public IReadOnlyList<string> Current { get; }
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>The expiry markers of the series, oldest first.</summary>
     public IReadOnlyList<Expiry> Expiries { get; }
 
-    /// <summary>The oldest first.</summary>
+    /// <summary>The base snapshots that have not expired, oldest first.</summary>
     public IReadOnlyList<BaseFile> Bases { get; }
 
     /// <summary>
-    /// The oldest first. Two may overlap, if a write that seemed to have failed took effect later, or after a rollback
-    /// (<see cref="SegmentOrder"/>).
+    /// The segments that have not expired, oldest first. Two may overlap, if a write that seemed to have failed took effect
+    /// later, or after a rollback to an older release (see <see cref="SegmentOrder"/>).
     /// </summary>
     public IReadOnlyList<Segment> Segments { get; }
 
-    /// <summary>The number of the last segment that was written, as far as any file tells.</summary>
+    /// <summary>
+    /// The highest segment number that the name of any file mentions. That segment was written, but may be missing now.
+    /// </summary>
     public int LastNumber { get; }
 
     /// <summary>Whether the operator has said that this series replaces those before it.</summary>
     public bool IsAccepted => _isAccepted ??= Files.ContainsKey(FileNames.Accepted) && IsGenuine(FileNames.Accepted);
 
-    /// <summary>The last revision that is here, in a segment or in a base.</summary>
+    /// <summary>The last revision that the series contains, in a segment or in a base snapshot.</summary>
     public long End => Math.Max(Segments is [.., var segment] ? segment.Through : 0, Bases is [.., var file] ? file.Revision : 0);
 
     /// <summary>
-    /// Says which segments were lost at the end; null if none is known to be. A base is saved only after the changes up to it.
+    /// Describes the segments that are missing at the end of the series; null if none is known to be missing. A base snapshot is
+    /// saved only after the changes up to its revision, so a snapshot beyond the last segment proves a loss.
     /// </summary>
     public string? MissingEnd => Segments switch
     {
@@ -87,7 +96,9 @@ internal sealed class BackupSeries
 
     public string PathOf(string name) => Store.PathOf($"{Name}/{name}");
 
-    /// <summary>The series as it was before the segment after one with a number was written.</summary>
+    /// <summary>
+    /// Returns the series as it was when the segment with the given number was its last one. All later files are left out.
+    /// </summary>
     public BackupSeries Until(int number) => new(Store, Number, Files.Where(file => FileNames.Parse(file.Key) switch
     {
         (FileNames.Changes, [_, _, var own, _, _]) => own <= number,
@@ -95,7 +106,7 @@ internal sealed class BackupSeries
         _ => BaseFile.Parse(file.Key) is not { } other || other.Number <= number,
     }).ToDictionary());
 
-    /// <exception cref="DamagedBackupException">It is not there.</exception>
+    /// <exception cref="DamagedBackupException">The file does not exist.</exception>
     public Stream Open(string name)
     {
         try
@@ -120,7 +131,8 @@ internal sealed class BackupSeries
         {
             for (int index = 0; index < segments.Count; index++)
             {
-                // The first ones come alone, since most searches need no more.
+                // Open further ahead as the reading continues. The first segment is opened alone, because most searches need no
+                // other.
                 while (opened.Count <= Math.Min(index, OpenedAhead) && index + opened.Count < segments.Count)
                 {
                     string name = segments[index + opened.Count].Name;
@@ -141,7 +153,10 @@ internal sealed class BackupSeries
         }
     }
 
-    /// <summary>What is known of a snapshot, with the time when it was begun; null if that was lost or is damaged.</summary>
+    /// <summary>
+    /// Returns the record that describes a base snapshot, with the time at which the snapshot was begun; null if its info file is
+    /// missing or damaged.
+    /// </summary>
     public Record? ReadInfo(BaseFile file, bool needsAccounts = false) =>
         TryRead(file.InfoName, record => record.Base is not null, needsAccounts);
 
@@ -158,7 +173,7 @@ internal sealed class BackupSeries
         }
     }
 
-    /// <summary>The position after the last segment that is here, with its time.</summary>
+    /// <summary>Returns the position that the last existing segment records at its end, with the time of that record.</summary>
     /// <exception cref="DamagedBackupException">That segment cannot be read.</exception>
     public (Position Position, Stamp Time) ReadEnd()
     {
@@ -190,7 +205,10 @@ internal sealed class BackupSeries
         return segment?.Name == name ? segment : null;
     }
 
-    /// <summary>Returns the path of a file without which this version might miss the latest state; null for none.</summary>
+    /// <summary>
+    /// Returns the path of a file in a format that this version does not know, and that may hold a later state than the files it
+    /// can read; null if there is none.
+    /// </summary>
     public string? FindLaterFormat()
     {
         long end = Expiries.Any(expiry => expiry.First == Expiry.Nothing) ? long.MaxValue : End;
@@ -198,8 +216,8 @@ internal sealed class BackupSeries
     }
 
     /// <summary>
-    /// Whether a mark that lets files expire is intact. Its name alone proves nothing: in an encrypted backup, only the content
-    /// shows that a holder of the key wrote it under this name.
+    /// Whether a marker file that lets other files expire is intact. Its name alone proves nothing: in an encrypted backup, only
+    /// the content shows that a holder of the key wrote it under this name.
     /// </summary>
     private bool IsGenuine(string name)
     {
@@ -209,7 +227,8 @@ internal sealed class BackupSeries
         }
         catch (UnauthorizedAccessException)
         {
-            // Root may have left it in the folder of a service. That must not stop the backup.
+            // Root may have left an unreadable marker in the folder of a service user. Ignore the marker, because that must not
+            // stop the backup.
             return false;
         }
     }
@@ -222,7 +241,10 @@ internal sealed class BackupSeries
         }
     }
 
-    /// <summary>Old segments have no position, so it is made from those since the last change.</summary>
+    /// <summary>
+    /// Like <c>ReadEnd</c>, for segments of the old format, which record no position. The position is computed from the last
+    /// segment with changes and the empty ones after it.
+    /// </summary>
     private (Position Position, Stamp Time) ReadOldEnd()
     {
         var position = new Position { Revision = Segments[^1].Through, Sample = new Sample() };

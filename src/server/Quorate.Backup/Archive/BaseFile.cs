@@ -1,7 +1,7 @@
 namespace Quorate.Backup.Archive;
 
-/// <summary>A base snapshot, and the file beside it that says what is known of it.</summary>
-/// <param name="Number">That of the segment after which it was saved; 0 for old files.</param>
+/// <summary>Identifies a base snapshot, and the info file beside it that describes the snapshot.</summary>
+/// <param name="Number">The number of the segment after which the snapshot was saved; 0 for files of the old format.</param>
 internal readonly record struct BaseFile(long Revision, int Number)
 {
     public string Name => Stem + FileNames.SnapshotSuffix;
@@ -11,7 +11,7 @@ internal readonly record struct BaseFile(long Revision, int Number)
     private string Stem =>
         $"{FileNames.Base}-{FileNames.Revision(Revision)}{(Number == 0 ? "" : $"-{FileNames.Number(Number)}")}";
 
-    /// <summary>Takes the name of either file; returns null for any other.</summary>
+    /// <summary>Parses the name of a snapshot or of its info file. Returns null for any other name.</summary>
     public static BaseFile? Parse(string name) =>
         Path.GetExtension(name) is not (FileNames.SnapshotSuffix or FileNames.InfoSuffix) ? null
         : FileNames.Parse(Path.GetFileNameWithoutExtension(name)) switch

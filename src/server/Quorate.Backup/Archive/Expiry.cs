@@ -1,19 +1,22 @@
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// A file that says that all before a base snapshot is no longer a part of the backup. Those files are deleted only some time
-/// later. So a copy of the backup has either this file or all of them, in whatever order it is made.
+/// A marker file which says that all files before a base snapshot are no longer part of the backup. Those files are deleted only
+/// after a grace period. So a copy of the backup that takes less time has either the marker or all of those files, in whatever
+/// order it copies them. Without the marker, missing files would look like damage.
 /// </summary>
 /// <param name="First">The first base snapshot that stays.</param>
 /// <param name="Steady">When the file was written, by the steady clock.</param>
 internal readonly record struct Expiry(BaseFile First, long Steady)
 {
-    /// <summary>A base snapshot after all others: the whole history has expired.</summary>
+    /// <summary>
+    /// The value of <c>First</c> if no snapshot stays, because the whole series has expired. It sorts after all real snapshots.
+    /// </summary>
     public static BaseFile Nothing { get; } = new(long.MaxValue, 0);
 
     public string Name => $"{FileNames.Expired}-{FileNames.Revision(First.Revision)}-{FileNames.Number(First.Number)}-{Steady}";
 
-    /// <summary>Whether a file of the history has expired.</summary>
+    /// <summary>Whether this marker declares a file of its series expired.</summary>
     public bool Covers(string name) => FileNames.Parse(name) switch
     {
         (FileNames.Changes, [_, var through]) => IsBefore(through, 0),

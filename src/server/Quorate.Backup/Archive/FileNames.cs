@@ -15,12 +15,15 @@ internal static partial class FileNames
     public const string SnapshotSuffix = ".db";
     public const string InfoSuffix = ".info";
 
-    /// <summary>Reserved: a later version adds a file such as "format-3" to a history that this one would misread.</summary>
+    /// <summary>
+    /// Reserved for later versions. They add a file such as "format-3" to a series that this version would misread, which makes
+    /// this version refuse the backup.
+    /// </summary>
     private const string Format = "format";
 
     /// <summary>
-    /// Whether a file of an unknown form may have a later state than the readable ones. Copies and checksums of these do not, and
-    /// unfinished files of copying tools do not count.
+    /// Whether a file has a name of an unknown form and may hold a later state than the readable files. Copies and checksums of
+    /// readable files do not count, because their revisions are not later. Nor do the unfinished files of copying tools.
     /// </summary>
     /// <param name="end">The last revision in the readable files of its history.</param>
     public static bool IsOfLaterFormat(string name, long end) => Parse(WordAndNumbers().Match(name).Value) switch
@@ -41,7 +44,7 @@ internal static partial class FileNames
 
     public static string Number(int number) => number.ToString("D8", CultureInfo.InvariantCulture);
 
-    /// <summary>The word is empty if the name has another form.</summary>
+    /// <summary>Splits a name into its word and its numbers. The word is empty if the name has another form.</summary>
     public static (string Word, long[] Numbers) Parse(string name)
     {
         string[] parts = name.Split('-');
@@ -60,7 +63,10 @@ internal static partial class FileNames
     [GeneratedRegex("^[a-z]+(-[0-9]+)+")]
     private static partial Regex WordAndNumbers();
 
-    /// <summary>The AWS command line appends eight random hex digits.</summary>
+    /// <summary>
+    /// Whether an extension is one that copying tools give to unfinished files. The AWS command line uses eight random
+    /// hexadecimal digits.
+    /// </summary>
     private static bool IsUnfinishedCopy(string extension) => extension is ".part" or ".partial" or ".filepart" or ".tmp"
         || (extension.Length == 9 && extension.Skip(1).All(char.IsAsciiHexDigit));
 }

@@ -5,7 +5,7 @@ namespace Quorate.Backup.Archive;
 
 /// <summary>
 /// Reads a snapshot or a file of records, without the SHA-256 at its end. The read that reaches the end throws a
-/// <see cref="DamagedBackupException"/> if that is not the hash of all before it.
+/// <see cref="DamagedBackupException"/> if that hash does not match the bytes before it.
 /// </summary>
 internal sealed class HashedReader(Stream file, string path) : ReadOnlyStream
 {

@@ -6,14 +6,15 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// The keys that were changed last, and the number of all keys. A cluster that was restored or founded anew may have the same
-/// id, addresses and revision as the one that a backup followed, but hardly the same sample at that revision.
+/// Maintains a fingerprint of a cluster's state: digests of the keys that were changed last, and the number of all keys. A
+/// cluster that was restored or created anew may have the same id, addresses and revision as the one that a backup followed, but
+/// is very unlikely to have the same sample at that revision.
 /// </summary>
 internal static class KeySample
 {
     public const int Size = 16;
 
-    /// <summary>Longer keys are never sampled, since each segment has a sample.</summary>
+    /// <summary>Keys above this length in bytes are never sampled, because the sample is stored again in every segment.</summary>
     private const int LongestKey = 4096;
 
     /// <param name="pair">Null for a key that does not exist.</param>
@@ -52,7 +53,10 @@ internal static class KeySample
         }
     }
 
-    /// <summary>Fills a sample from an earlier one. Unless it is full, it must have every key that was changed since.</summary>
+    /// <summary>
+    /// Fills the free places of a sample with keys from an earlier sample. Unless the sample is full, it must already contain
+    /// every key that was changed since the earlier one, or it would get an outdated digest.
+    /// </summary>
     public static void Fill(Sample sample, Sample earlier)
     {
         foreach (SampledKey key in earlier.Keys.Where(key => Takes(sample, key.Key)))

@@ -13,7 +13,7 @@ internal static class Readme
 
         """.ReplaceLineEndings("\n");
 
-    /// <summary>All that version 0.2.0 wrote.</summary>
+    /// <summary>The complete text of the file as version 0.2.0 wrote it.</summary>
     private static string OldText => """
         This folder is a backup of an etcd cluster, made by "etcdutl backup run".
         "etcdutl backup list", "verify" and "restore" read it. Each file "base-*.db" is a snapshot
@@ -21,15 +21,16 @@ internal static class Readme
 
         """.ReplaceLineEndings("\n");
 
-    /// <summary>Whether the store has it under either name, undamaged.</summary>
+    /// <summary>Whether the store has an undamaged copy of the file, under its present or its old name.</summary>
     public static bool IsIn(IBackupStore store) => store.ListTop().Where(StoredNames.IsReadme).Any(name => IsWhole(store, name));
 
     public static IEnumerable<string> FindDamaged(IBackupStore store) =>
         store.ListTop().Where(name => StoredNames.IsReadme(name) && !IsWhole(store, name));
 
     /// <summary>
-    /// Writes the file, and removes the one with the old name. Version 0.2.0 overlooks newer files: it would restore an old
-    /// state as the latest, and delete histories as empty. But it refuses a folder without that name, which 0.3.0 does not need.
+    /// Writes the file, and removes the one with the old name. That protects the backup from version 0.2.0, which overlooks files
+    /// of the newer format: it would restore an old state as the latest, and delete series as empty. It refuses a folder that
+    /// lacks the file with the old name. Version 0.3.0 does not need that file.
     /// </summary>
     public static void Write(IBackupStore store)
     {
@@ -43,7 +44,7 @@ internal static class Readme
 
         if (names.Contains(StoredNames.OldReadme))
         {
-            // A store that forbids deletions must keep working.
+            // Ignore a failure, so that the backup also works in a store that forbids deletions.
             FolderFiles.TryCleanUp(() => store.Delete(StoredNames.OldReadme));
         }
     }

@@ -9,7 +9,10 @@ namespace Quorate.Backup.Archive;
 /// <summary>Reads and writes files of records (records.proto).</summary>
 internal static class RecordFile
 {
-    /// <summary>In bytes. For a smaller record, an outline is not worth its time.</summary>
+    /// <summary>
+    /// A record above this size in bytes is read as a <c>RecordOutline</c> if its users and roles are not needed. A smaller one
+    /// is quicker to parse whole.
+    /// </summary>
     private const int LargeRecord = 1 << 16;
 
     private static ReadOnlySpan<byte> FirstLine => "quorate backup 1\n"u8;
@@ -45,8 +48,8 @@ internal static class RecordFile
         Write(store, name, file => Array.ForEach([new Record { Head = head }, .. others], each => Append(file, time.Mark(each))));
 
     /// <summary>
-    /// Reads all records, one at a time, and disposes the file. The checksum is compared after the last one, so nothing that is
-    /// made from them counts before the enumeration has ended.
+    /// Reads all records, one at a time, and disposes the file. The checksum is compared only after the last record, so the
+    /// caller must not rely on any record before the enumeration has ended.
     /// </summary>
     /// <param name="needsAccounts">If false, a record may be only its <see cref="RecordOutline"/>.</param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
@@ -91,7 +94,10 @@ internal static class RecordFile
         file.Complete();
     }
 
-    /// <summary>The buffer grows only with what is read, since a damaged length may be huge.</summary>
+    /// <summary>
+    /// Reads a number of bytes into the buffer, and returns false if the file ends first. The buffer grows only as bytes arrive,
+    /// because a damaged length may be huge.
+    /// </summary>
     private static bool Fill(Stream content, ref byte[] buffer, int size)
     {
         for (int done = 0; done < size;)

@@ -5,8 +5,8 @@ using static Google.Protobuf.WireFormat;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// Reads an encoded record without its users and roles. They may be as large as a member's memory allows, and a running backup
-/// reads its own files only for their times and positions.
+/// Reads an encoded record, and skips the users and roles in it. Those may be as large as a member's memory allows, and a running
+/// backup reads its own files only for their times and positions.
 /// </summary>
 internal sealed class RecordOutline(Stream file)
 {
@@ -47,7 +47,7 @@ internal sealed class RecordOutline(Stream file)
                     output.WriteBytes(UnsafeByteOperations.UnsafeWrap(ReadField(GetTagFieldNumber(tag), length, isBase)));
                     break;
                 case (WireType.Fixed32 or WireType.Fixed64) and var type:
-                    // Only a later version can have written such a field.
+                    // This version defines no fields of fixed size, so a later version has written this one. Skip it.
                     ReadBytes(type == WireType.Fixed32 ? sizeof(int) : sizeof(long), substitute: []);
                     break;
                 default:
@@ -67,7 +67,7 @@ internal sealed class RecordOutline(Stream file)
         _ => ReadBytes(length, substitute: null),
     };
 
-    /// <param name="substitute">If it is not null, the bytes are skipped, and it is returned in their place.</param>
+    /// <param name="substitute">If this is not null, the bytes are skipped, and this array is returned in their place.</param>
     private byte[] ReadBytes(long length, byte[]? substitute)
     {
         using var kept = new MemoryStream();

@@ -4,12 +4,13 @@ using Quorate.Storage.Files;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// A temporary file that loses its name at once, so that no end of the process leaves it behind. It can be used as a stream, and
-/// be opened once as a database, through <see cref="Files"/>. Opening it for writing closes the stream.
+/// A temporary file that is unlinked as soon as it is open, so that it never stays behind, however the process ends. It can be
+/// used as a stream, and be opened once as a database through <see cref="Files"/>. Opening that database for writing closes the
+/// stream.
 /// </summary>
 internal sealed class ScratchFile : IDisposable
 {
-    /// <summary>Unlike /tmp, it is on a disk on nearly all systems, and not in memory.</summary>
+    /// <summary>The preferred directory. Unlike /tmp, it is on a disk and not in memory on nearly all systems.</summary>
     private const string LargeTemporaryFiles = "/var/tmp";
 
     private readonly IFile _file;
@@ -77,7 +78,7 @@ internal sealed class ScratchFile : IDisposable
         Stream.Flush();
         if (mode != OpenMode.Read)
         {
-            // A stream holds a shared lock, and a database that is written needs the only one.
+            // Close the stream first. It holds a shared lock on the file, and a writable database needs an exclusive one.
             Stream.Dispose();
         }
 

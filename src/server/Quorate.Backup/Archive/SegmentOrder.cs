@@ -1,12 +1,15 @@
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// Puts the segments of a history in order. After a rollback, version 0.2.0 overlooked the numbered segments and continued its
-/// own. So old segments can come before, between and after the numbered ones, and one file can be needed in several places.
+/// Puts the segments of a series in order. Version 0.2.0 wrote segments of the old format, without numbers. After a rollback to
+/// that version, it overlooked the numbered segments and continued its own. So old segments can come before, between and after
+/// the numbered ones, and one old file can be needed in several places.
 /// </summary>
 internal static class SegmentOrder
 {
-    /// <summary>All numbered segments, and old ones wherever those lack revisions.</summary>
+    /// <summary>
+    /// Returns all numbered segments in order, with old segments inserted wherever the numbered ones lack revisions.
+    /// </summary>
     public static List<Segment> Arrange(IEnumerable<Segment> all)
     {
         ILookup<bool, Segment> byAge = all.ToLookup(segment => segment.IsOld);
@@ -28,7 +31,10 @@ internal static class SegmentOrder
         return arranged;
     }
 
-    /// <summary>Old segments were written again with further changes, and an interruption may have left both files.</summary>
+    /// <summary>
+    /// Sorts old segments, and leaves out those that another one contains. The old format extended a segment by writing it again
+    /// with further changes, and an interruption may have left both files.
+    /// </summary>
     private static List<Segment> WithoutSuperseded(IEnumerable<Segment> old)
     {
         var segments = new List<Segment>();

@@ -29,7 +29,7 @@ internal sealed class SingleFileSystem(string file, Func<OpenMode, IFile> open) 
 
     public void SyncDirectory(string path)
     {
-        // No name has changed.
+        // There is nothing to sync, because no name in the directory can change.
     }
 
     public void CreateDirectory(string path) => throw ReadOnly("mkdir", path);

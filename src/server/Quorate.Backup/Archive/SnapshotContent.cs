@@ -7,10 +7,13 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Backup.Archive;
 
-/// <summary>What a backup needs to know of a snapshot.</summary>
+/// <summary>
+/// The revision of a snapshot and its <c>KeySample</c>, which a backup needs in order to join the snapshot to the changes after
+/// it.
+/// </summary>
 internal sealed record SnapshotContent(long Revision, Sample Sample)
 {
-    /// <summary>A sample is taken from no more rows than these.</summary>
+    /// <summary>The maximum number of rows that are read, from the newest backwards, to build the sample.</summary>
     private const int SampledRows = 100_000;
 
     public static IReadOnlyList<byte[]> AccountBuckets { get; } = [Buckets.Auth, Buckets.AuthUsers, Buckets.AuthRoles];
@@ -18,7 +21,7 @@ internal sealed record SnapshotContent(long Revision, Sample Sample)
     /// <summary>Checks all pages of a database, and reads it.</summary>
     /// <param name="name">What the file is called in errors.</param>
     /// <param name="accounts">Receives the rows of users and roles, encoded as <see cref="Accounts"/>.</param>
-    /// <exception cref="DamagedBackupException">It is not whole.</exception>
+    /// <exception cref="DamagedBackupException">The database is damaged.</exception>
     public static SnapshotContent Read(ScratchFile file, string name, Stream? accounts = null)
     {
         try
@@ -69,7 +72,10 @@ internal sealed record SnapshotContent(long Revision, Sample Sample)
         target.Flush();
     }
 
-    /// <summary>In bytes. Old snapshots are not compressed.</summary>
+    /// <summary>
+    /// Returns the size of a base snapshot in bytes before compression. If its info file does not record that, as in the old
+    /// format, which has no compression, it returns the stored length.
+    /// </summary>
     public static long SizeOf(BackupSeries series, BaseFile file) =>
         series.ReadInfo(file)?.Base.Size is > 0 and long size ? size : series.Files[file.Name];
 

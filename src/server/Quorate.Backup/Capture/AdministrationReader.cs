@@ -8,7 +8,9 @@ namespace Quorate.Backup.Capture;
 /// <summary>Asks a member for users, roles and members.</summary>
 internal static class AdministrationReader
 {
-    /// <param name="known">What was read last; the users are not read again if they are as they were.</param>
+    /// <param name="known">
+    /// The result of the previous reading, or null. Users and roles are taken from it if the auth revision has not changed.
+    /// </param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
     public static async Task<Administration> ReadAsync(SourceMember source, Administration? known, BackupClock clock,
         CancellationToken cancellation)
@@ -22,7 +24,8 @@ internal static class AdministrationReader
         var read = new Administration { AuthRevision = revision, Read = asked.At(head.Revision) };
         read.Lines.AddRange(members.Members.OrderBy(member => member.ID).Select(AdministrationText.Describe));
 
-        // Turning authentication on does not change its revision.
+        // Reuse the known users and roles if the auth revision is the same. Compare the on/off state too, because turning
+        // authentication on does not change that revision.
         if (isEnabled is { } isOn && known?.AuthRevision == revision && known.Lines.Contains(AdministrationText.Describe(isOn)))
         {
             read.Lines.AddRange(known.Lines.Where(line => !AdministrationText.IsMember(line)));
@@ -67,7 +70,9 @@ internal static class AdministrationReader
         }
     }
 
-    /// <summary>Version 3.4 tells neither.</summary>
+    /// <summary>
+    /// Returns whether authentication is on, and the auth revision. etcd 3.4 reports neither, and the result is then null and 0.
+    /// </summary>
     private static async Task<(bool? IsEnabled, ulong Revision)> ReadStatusAsync(SourceMember source,
         CancellationToken cancellation)
     {

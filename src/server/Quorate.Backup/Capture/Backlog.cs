@@ -3,8 +3,9 @@ using Quorate.Backup.Archive;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Knows how far a backup is behind its cluster, from the revisions that the cluster had at some moments. It makes no difference
-/// whether the process, its disk, the network or the member stood still.
+/// Tracks how far a backup is behind its cluster. The backup asks the cluster for its revision at intervals. Once it has received
+/// that revision, it has every change from before the question. This holds whatever the cause of a delay is: the process, its
+/// disk, the network or the member.
 /// </summary>
 /// <param name="complete">The moment before which all changes have been received.</param>
 /// <param name="first">The revision that the cluster had when the backup connected.</param>
@@ -15,10 +16,12 @@ internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
     /// <summary>Every change that was made before this moment has been received.</summary>
     public Stamp Complete { get; private set; } = complete;
 
-    /// <summary>How often the cluster was found ahead since a change was last received.</summary>
+    /// <summary>The number of checks in a row that have found the cluster ahead, with no change received in between.</summary>
     public int FruitlessChecks { get; private set; }
 
-    /// <summary>Notes that the cluster had no later revision than one when it was asked.</summary>
+    /// <summary>
+    /// Records that the cluster was at a revision when it was asked, and which revision the backup has received by now.
+    /// </summary>
     public void Check(Stamp asked, long revision, long received)
     {
         int fruitless = FruitlessChecks;
@@ -36,10 +39,14 @@ internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
         }
     }
 
-    /// <summary>When the next revision was made at the earliest, by the host's present clock; 0 if it comes in time.</summary>
+    /// <summary>
+    /// Returns the earliest time at which a revision that arrives late may have been made, by the host's present clock. Returns 0
+    /// if the revision arrives without notable delay.
+    /// </summary>
     public long NotBefore(long revision, Stamp now)
     {
-        // The steady clock misses the time in which the host was suspended, and the host's clock may have been set back.
+        // Use the larger delay of the two clocks. The steady clock misses the time in which the host was suspended, and the
+        // host's clock may have been set back.
         long delay = Math.Max(now.Wall - Complete.Wall, now.Steady - Complete.Steady);
         return revision <= first || delay > 2 * tick.TotalMilliseconds ? Math.Max(now.Wall - delay, 1) : 0;
     }

@@ -2,7 +2,10 @@ using Quorate.Backup.Archive;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Gives the time by the host's clock and by the steady one, which continues from the last time in the backup.</summary>
+/// <summary>
+/// Gives the time by the host's clock and by the backup's steady clock. The steady clock is monotonic, and continues from the
+/// last time that the backup has recorded.
+/// </summary>
 internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
 {
     private const long LongestReading = 100;
@@ -14,7 +17,8 @@ internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
     {
         get
         {
-            // If the process stands still between two clocks, one of them seems to have been set.
+            // If the process is paused between reading the two clocks, the host's clock would seem to have been set. So read both
+            // again if this took long.
             long before = Steady;
             var now = new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
             return now.Steady - before < LongestReading ? now : new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
@@ -23,7 +27,7 @@ internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
 
     private long Steady => _first + (long)time.GetElapsedTime(_started).TotalMilliseconds;
 
-    /// <summary>The time of the newest file that is whole; null if there is none.</summary>
+    /// <summary>Returns the steady time of the last record in the newest intact file; null if there is no such file.</summary>
     private static long? LastSteady(BackupCatalog catalog) => catalog.Histories.Reverse()
         .SelectMany(history => history.Segments.Select(segment => segment.Name).Reverse()
             .Concat(history.Bases.Select(file => file.InfoName).Reverse()).Select(name => history.TryRead(name, _ => true)))

@@ -20,8 +20,10 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
     private bool _hasConnected;
     private int _refusals;
 
-    /// <summary>Runs until it is cancelled. What has come by then is saved.</summary>
-    /// <exception cref="EtcdException">All members refuse from the beginning, for a cause that does not pass.</exception>
+    /// <summary>Runs until it is cancelled. The changes that were received by then are saved.</summary>
+    /// <exception cref="EtcdException">
+    /// No member could ever be followed, and they refuse for a reason that is not transient.
+    /// </exception>
     /// <exception cref="IOException">The store cannot be read at the start, or the last changes cannot be saved.</exception>
     /// <exception cref="BackupException">The store needs the operator, or a restart.</exception>
     public async Task RunAsync(CancellationToken cancellation)
@@ -43,7 +45,8 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
 
         if (_open is { HasGrown: true } series)
         {
-            // Only this tells that the newest segments were lost, and not just that the backup ended before them.
+            // Record the number of the last segment. Without this file, the loss of the newest segments would look like a backup
+            // that had stopped earlier.
             RecordFile.Write(store, $"{series.Name}/{FileNames.Stopped}-{FileNames.Number(series.Number)}",
                 run.Clock.Now, series.Head);
         }
@@ -62,7 +65,8 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
             }
             catch (SeriesLostException error)
             {
-                // At once, as each moment costs history; but not again and again.
+                // Begin a new series at once, because no changes are recorded until then. Keep the pause if the last attempt was
+                // shorter than it, so that repeated losses cause no busy loop.
                 _lost = error.Message;
                 pause = options.Time.GetElapsedTime(started) > pause ? TimeSpan.Zero : pause;
             }
@@ -105,7 +109,8 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         _hasConnected = true;
 
-        // If the open series cannot be continued, the store decides which one is.
+        // Try the series that is in memory first. If that cannot be continued, wait for its queued segments, and decide from the
+        // content of the store which series to use.
         if (_open is not null && _lost is null)
         {
             await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
@@ -148,8 +153,10 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
     {
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
 
-        // The watch is opened before the cluster is compared, so that it breaks if the cluster is replaced afterwards. It begins
-        // with the last revision that is here, so that a compaction just there can take no deletion away (spec 02 §1).
+        // Open the watch before comparing the cluster with the series. If the cluster is replaced after the comparison, the watch
+        // then breaks, so changes of another cluster are never appended. The watch starts at the last revision that the series
+        // already has, and not at the next one, because a compaction at exactly the start revision can drop that revision's
+        // deletions unnoticed (spec 02 §1).
         using WatchReader watch = await source.WatchAsync(series.End.Revision, cancellation).ConfigureAwait(false);
         Stamp asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
@@ -214,7 +221,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         }
     }
 
-    /// <summary>Earlier releases kept unfinished files within a series.</summary>
+    /// <summary>Deletes the unfinished files that earlier releases kept inside the directory of a series.</summary>
     private void DeleteLeftovers(BackupCatalog catalog)
     {
         foreach (BackupSeries series in catalog.All)

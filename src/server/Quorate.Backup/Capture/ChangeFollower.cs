@@ -6,19 +6,26 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Follows one member, and appends what it tells to a series, until something fails or it is cancelled.</summary>
+/// <summary>
+/// Watches one member, and appends the changes that it reports to a series, until something fails or the backup is cancelled.
+/// </summary>
 internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
     LongJobs jobs, Backlog backlog)
 {
-    /// <summary>A quiet cluster gets a segment after so many intervals, which says that it has been followed.</summary>
+    /// <summary>
+    /// If nothing changes, an empty segment is still saved after this many save intervals. It records that the backup was
+    /// complete up to that time.
+    /// </summary>
     private const int QuietIntervals = 6;
 
     private const long LongestQuiet = 60_000;
 
-    /// <summary>A member that withholds changes for so long is left.</summary>
+    /// <summary>
+    /// If the cluster is ahead and the member sends no changes for this long, the backup moves to another member.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long the last questions to the cluster may delay the end of the backup.</summary>
+    /// <summary>The time limit for the final requests to the cluster when the backup is stopped.</summary>
     private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(3);
 
     private readonly MetadataRecorder _metadata = new(source, writer, run.Clock);
@@ -26,7 +33,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
     private long _savedAt;
     private long _savedComplete = writer.Position.CompleteUntil;
 
-    /// <param name="watch">Of all keys, from a revision that the series has.</param>
+    /// <param name="watch">A watch of all keys that starts at a revision which the series already has.</param>
     /// <exception cref="SeriesLostException">The series cannot be continued.</exception>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
     /// <exception cref="IOException">A temporary file cannot be written.</exception>
@@ -38,7 +45,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         }
         catch (Exception error) when (error is not (IOException or UnauthorizedAccessException or BackupException))
         {
-            // What has come is saved, since the cluster may be gone for good.
+            // Save all complete revisions that were received, because the cluster may be gone for good.
             writer.DropPartialRevision();
             if (cancellation.IsCancellationRequested)
             {
@@ -61,7 +68,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         Task tick = Task.CompletedTask;
         while (true)
         {
-            // In the middle of a revision nothing is done but to receive its rest.
+            // In the middle of a revision, wait only for its remaining fragments. A segment must never end inside a revision.
             Task[] awaited = writer.IsWhole ? [next, tick, jobs.Awaited ?? tick] : [next];
             await Task.WhenAny(awaited).ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
@@ -114,7 +121,8 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         long now = run.Clock.Now.Steady, interval = (long)(run.Options.SaveInterval - (run.Options.Tick / 2)).TotalMilliseconds;
         if (jobs.HasResult)
         {
-            // The result counts only if the cluster is still the same.
+            // Check the cluster again first. The job's result may be used only if the cluster is still the one that the series
+            // follows.
             await CheckAsync(cancellation).ConfigureAwait(false);
             if (jobs.TakeResult())
             {
@@ -143,7 +151,10 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Asks for all that a watch does not tell.</summary>
+    /// <summary>
+    /// Asks the cluster for everything that a watch does not report: its current revision, the time to live of new leases, and
+    /// its users, roles and members.
+    /// </summary>
     private async Task AskAsync(bool recordsAll, CancellationToken cancellation)
     {
         await CheckAsync(cancellation).ConfigureAwait(false);
@@ -151,7 +162,9 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         await _metadata.RecordAdministrationAsync(recordsAll, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Asks how far the cluster is.</summary>
+    /// <summary>
+    /// Asks the cluster for its current revision. Throws if it seems to be another cluster, or if the member withholds changes.
+    /// </summary>
     private async Task CheckAsync(CancellationToken cancellation)
     {
         Stamp asked = run.Clock.Now;

@@ -5,19 +5,21 @@ using Quorate.Backup.Stores;
 namespace Quorate.Backup.Capture;
 
 /// <summary>A complete segment that is not in the store yet.</summary>
-/// <param name="End">Its last record.</param>
+/// <param name="End">The position at the end of the segment, which is its last record.</param>
 /// <param name="Changes">The number of changes of keys in it.</param>
 /// <param name="Overflow">The file that holds the records, if they are too large for memory.</param>
 internal sealed record ClosedSegment(Segment Segment, Position End, long Changes, Stream Records, ScratchFile? Overflow)
     : IDisposable
 {
-    /// <summary>About what its objects take in memory, which is more than the records of a quiet cluster.</summary>
+    /// <summary>
+    /// The approximate memory of a segment's objects in bytes. For a quiet cluster, that is more than the records themselves.
+    /// </summary>
     private const int Overhead = 4096;
 
-    /// <summary>The bytes that it takes while it waits.</summary>
+    /// <summary>The bytes that the segment counts for while it waits in the queue.</summary>
     public long Size { get; } = Records.Length + Overhead;
 
-    /// <summary>Returns when the file is durable.</summary>
+    /// <summary>Writes the segment to the store, and returns when the file is durable.</summary>
     /// <param name="isRetry">Whether an earlier attempt has failed. It may have taken effect nonetheless.</param>
     public void Write(IBackupStore store, string history, bool isRetry = false)
     {

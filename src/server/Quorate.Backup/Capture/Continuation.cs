@@ -4,25 +4,31 @@ using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Says whether a cluster continues the newest series of a backup.</summary>
-/// <param name="Position">Where it continues; null if it does not.</param>
-/// <param name="Reason">Why it does not.</param>
-/// <param name="IsUnexpected">Whether the cluster contradicts the series. Otherwise the two just cannot be joined.</param>
+/// <summary>The result of checking whether a cluster continues the newest series of a backup.</summary>
+/// <param name="Position">The position from which the series continues; null if it cannot be continued.</param>
+/// <param name="Reason">Why the series cannot be continued.</param>
+/// <param name="IsUnexpected">
+/// Whether the cluster contradicts the series, for example after a restore. If false, there is merely a gap between the two, or
+/// the series is damaged.
+/// </param>
 internal sealed record Continuation(Position? Position, string Reason = "", bool IsUnexpected = false)
 {
     private const string Restored = "it was restored from an older state, or has lost its data";
 
-    /// <summary>A restore raises the revision and the term by a billion. A cluster hardly gets half as far by itself.</summary>
+    /// <summary>
+    /// A jump of the revision or the term by this much is taken as a sign of a restore, which raises both by at least a billion.
+    /// A cluster is very unlikely to advance half as far by itself.
+    /// </summary>
     private const long RaisedByRestore = 500_000_000;
 
-    /// <param name="head">Where the cluster is.</param>
+    /// <param name="head">The header of a current response, with the cluster's id, revision and term.</param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
     public static Task<Continuation> FindAsync(BackupSeries? series, SourceMember source, ResponseHeader head,
         CancellationToken cancellation) => series is null
         ? Task.FromResult(new Continuation(null, "there is no backup yet"))
         : FindAsync(series.Head.ClusterId, series.End, () => ReadEnd(series), source, head, cancellation);
 
-    /// <summary>Does the same without reading the store.</summary>
+    /// <summary>Like the other overload, for the series that is open in memory. It does not read the store.</summary>
     public static Task<Continuation> FindAsync(OpenSeries series, SourceMember source, ResponseHeader head,
         CancellationToken cancellation) =>
         FindAsync(series.Head.ClusterId, series.End.Revision, series.End.Clone, source, head, cancellation);
@@ -89,7 +95,8 @@ internal sealed record Continuation(Position? Position, string Reason = "", bool
             position.Base = newest.Name;
             if (series.LastNumber == 0 && position.Sample.Keys.Count == 0 && newest.Revision == position.Revision)
             {
-                // Old files have no sample, and these have no change from which to make one.
+                // Files of the old format record no sample, and this series has no change after its snapshot from which to
+                // compute one. So take the sample from the snapshot itself.
                 using var file = ScratchFile.Create(series.Store, SnapshotContent.SizeOf(series, newest));
                 SnapshotContent.Copy(series, newest, file.Stream, (_, _, _) => { });
                 position.Sample = SnapshotContent.Read(file, series.PathOf(newest.Name)).Sample;

@@ -1,6 +1,9 @@
 namespace Quorate.Backup.Capture;
 
-/// <summary>Says when a kind of long job may run again, so that neither failures nor constant changes burden a cluster.</summary>
+/// <summary>
+/// Decides when one kind of long job may run again, so that neither repeated failures nor constant changes put a steady load on
+/// the cluster.
+/// </summary>
 /// <param name="metric">Under which label its failures are counted.</param>
 /// <param name="task">What it does, for the log.</param>
 internal sealed class JobPace(string metric, string task)
@@ -14,10 +17,10 @@ internal sealed class JobPace(string metric, string task)
 
     public string Task => task;
 
-    /// <summary>Since the last success.</summary>
+    /// <summary>The number of failures since the last success.</summary>
     public int Failures { get; private set; }
 
-    /// <param name="now">By the steady clock, as all times here.</param>
+    /// <param name="now">The time in milliseconds by the steady clock, like all times in this class.</param>
     public bool Allows(long now) => now >= _notBefore;
 
     public void Succeed(long notBefore) => (Failures, _notBefore) = (0, notBefore);

@@ -8,9 +8,9 @@ using Quorate.CommandLine;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Runs what makes a member read its whole database, one job at a time: base snapshots, copies of users and roles, and hashes.
-/// They run while the changes are followed, since the cluster may compact in less time than a job takes. They end with the watch,
-/// since the cluster may be another one after that.
+/// Runs the jobs that make a member read its whole database, one at a time: base snapshots, copies of users and roles, and
+/// hashes. Changes continue to be received meanwhile, because the cluster might compact them before a job ends. A job is
+/// cancelled when the watch ends, because the cluster may have been replaced after that.
 /// </summary>
 /// <param name="member">The index of the endpoint that is followed. After a failure the others are asked too.</param>
 /// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
@@ -19,10 +19,16 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
 {
     private const long HashInterval = 3_600_000;
 
-    /// <summary>A copy of the users, or a hash, is followed by a pause that is so many times as long, up to an hour.</summary>
+    /// <summary>
+    /// After a copy of the users and roles, or a hash, the next job of that kind waits this many times as long as the job took,
+    /// but at most an hour.
+    /// </summary>
     private const int Restraint = 20;
 
-    /// <summary>A base snapshot whose time is further ahead was taken before the clock was set back.</summary>
+    /// <summary>
+    /// If the newest base snapshot's time is more than this many milliseconds in the future, the host's clock was set back, and a
+    /// new snapshot is due.
+    /// </summary>
     private const long Future = 60_000;
 
     private static readonly TimeSpan s_longestCall = TimeSpan.FromMinutes(30);
@@ -34,7 +40,10 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
 
     private bool HasBase => series.NewestBase is not null;
 
-    /// <summary>The job; null if there is none, or if its snapshot waits for changes.</summary>
+    /// <summary>
+    /// The task that the follower should wait for. It is null if no job runs, or if a finished snapshot is ahead of the changes
+    /// received so far.
+    /// </summary>
     public Task? Awaited => _job is { IsCompleted: false } || HasResult ? _job : null;
 
     /// <summary>Whether a job has ended, and all changes up to its snapshot have been received.</summary>
@@ -123,7 +132,10 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         _ended.Dispose();
     }
 
-    /// <summary>The steady clock misses the time between two runs, and the host's clock may have been set.</summary>
+    /// <summary>
+    /// Whether a new base snapshot is needed. The age of the last one is the larger of those by the two clocks, because the
+    /// steady clock misses the time between two runs, and the host's clock may have been set back.
+    /// </summary>
     private bool IsBaseDue(Stamp now) => series.NewestBase is not { Begun: { } last } newest
         || run.Retention.HasFoundDamaged(series.Name, newest.File) || last.Wall - now.Wall > Future
         || Math.Max(now.Wall - last.Wall, now.Steady - last.Steady) >= run.Options.BaseInterval.TotalMilliseconds;
@@ -137,7 +149,8 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
             await using var source = new SourceMember(options);
             await using var patient = new SourceMember(options with { CallTimeout = s_longestCall });
 
-            // After this read the member has all changes that the backup has.
+            // The first read is linearizable, so afterwards this member has applied all changes that the backup has. Then check
+            // that it has the same keys as the followed member.
             return (await source.ReadHeadAsync(_ended.Token).ConfigureAwait(false)).ClusterId == series.Head.ClusterId
                 && await source.HasAsync(sample, revision, _ended.Token).ConfigureAwait(false)
                 ? await job(pace == run.Hashes ? patient : source, revision).ConfigureAwait(false)
@@ -224,7 +237,9 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         return new Result();
     }
 
-    /// <summary>It is empty after a failure, and after a base snapshot was saved.</summary>
+    /// <summary>
+    /// The result of a job. All its properties are unset after a failure, and after the job that saves a base snapshot.
+    /// </summary>
     private sealed record Result
     {
         public ClusterHash? Hash { get; init; }

@@ -6,14 +6,17 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Records what a watch does not tell, and a restore needs: how long leases live that keys were attached to, and each change of
-/// users, roles and members. Its methods throw an <see cref="EtcdException"/> if the member is lost, or refuses.
+/// Records what a restore needs and a watch does not report: the time to live of the leases that keys were attached to, and each
+/// change of users, roles and members. Its methods throw an <see cref="EtcdException"/> if the member is lost, or refuses.
 /// </summary>
 internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer, BackupClock clock)
 {
     private const int LeasesAtOnce = 64;
 
-    /// <summary>Each segment has its own leases, since an id can be granted again with another time.</summary>
+    /// <summary>
+    /// The leases that were already looked up for the current segment. Each segment looks them up again, because an id can be
+    /// granted again with another time to live.
+    /// </summary>
     private readonly HashSet<long> _read = [];
     private readonly HashSet<long> _unread = [.. writer.Position.UnreadLeases];
 
@@ -24,7 +27,10 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
     public void Note(IEnumerable<Event> changes) =>
         _unread.UnionWith(changes.Select(change => change.Kv.Lease).Where(lease => lease != 0 && !_read.Contains(lease)));
 
-    /// <summary>Asks for the new leases. That must be done at once, while they and the cluster still exist.</summary>
+    /// <summary>
+    /// Asks for the time to live of the leases that are new in this segment. That must be done at once, because a lease or the
+    /// whole cluster may be gone soon.
+    /// </summary>
     public async Task RecordLeasesAsync(CancellationToken cancellation)
     {
         foreach (long[] leases in _unread.ToArray().Chunk(LeasesAtOnce))

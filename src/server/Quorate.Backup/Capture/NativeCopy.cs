@@ -3,12 +3,16 @@ using System.Runtime.InteropServices;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// A copy of some bytes whose memory is free as soon as it is disposed. The garbage collector would let a dozen large arrays
-/// pile up, and a channel that is peeked at keeps referring to its past items.
+/// A copy of some bytes in native memory, which is freed as soon as the copy is disposed. With managed arrays, a dozen large ones
+/// could pile up before a garbage collection. Also, a channel that is peeked at keeps referring to its past items, which would
+/// keep such arrays alive.
 /// </summary>
 internal sealed unsafe class NativeCopy : UnmanagedMemoryStream
 {
-    /// <summary>glibc keeps smaller blocks for reuse, for each thread. Pages that are never touched cost nothing.</summary>
+    /// <summary>
+    /// A large copy is allocated with at least this many bytes, so that glibc returns it to the system when it is freed. It keeps
+    /// smaller blocks for reuse by each thread. The pages that are never touched cost nothing.
+    /// </summary>
     private const int ReturnedBlock = 33 << 20;
 
     private byte* _start;

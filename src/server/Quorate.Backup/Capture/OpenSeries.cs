@@ -22,7 +22,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     /// <summary>The position after the last segment that was queued.</summary>
     public Position End { get; private set; } = end;
 
-    /// <summary>That of the last segment that was queued.</summary>
+    /// <summary>The number of the last segment that was queued.</summary>
     public int Number { get; private set; } = stored.LastNumber;
 
     /// <summary>Whether this process has added a segment.</summary>
@@ -31,7 +31,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     /// <summary>The last revision that is durable.</summary>
     public long Saved { get; private set; } = end.Revision;
 
-    /// <summary>Null if there is no base snapshot yet.</summary>
+    /// <summary>The newest base snapshot in the store; null if there is none yet.</summary>
     public SavedBase? NewestBase { get; private set; } = stored.Bases is [.., var file] ? Describe(stored, file) : null;
 
     public void NoteQueued(ClosedSegment closed) => (End, Number, HasGrown) = (closed.End, closed.Segment.Number, true);
@@ -78,6 +78,6 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
         }
     }
 
-    /// <param name="Begun">Null if the file that tells it is lost.</param>
+    /// <param name="Begun">When the snapshot was begun; null if its info file is missing or damaged.</param>
     public sealed record SavedBase(BaseFile File, Stamp? Begun);
 }

@@ -6,16 +6,21 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>
-/// Removes what is not needed to restore any moment of the recent past. Ages are those of the steady clock, so neither a wrong
-/// clock nor a backup that stood still can make anything expire early. The last base snapshot of a series and all that follows
-/// it stay until the operator has accepted a later series. Nothing expires or is deleted before the base snapshot that takes
-/// its place has been read back intact.
-/// </summary>
+/// <summary>Removes the files that are not needed to restore any moment of the recent past.</summary>
+/// <remarks>
+/// Retention must never remove the only way to restore a state that should be kept. Ages are measured by the steady clock, so
+/// neither a wrong host clock nor a backup that stood still can make anything expire early. The last base snapshot of a series,
+/// and everything after it, stays until the operator has accepted a later series; otherwise the backup of an accidentally emptied
+/// cluster would displace the good one. No base snapshot expires or is deleted before the one that takes its place has been read
+/// back intact.
+/// </remarks>
 /// <param name="keep">How far back every moment can be restored; null for without end.</param>
 internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, RunReport report) : IAsyncDisposable
 {
-    /// <summary>How long files outlive their <see cref="Expiry"/>: a copy or a restore of the backup may take so long.</summary>
+    /// <summary>
+    /// The longest time in milliseconds for which files stay after their <see cref="Expiry"/> marker was written. A copy or a
+    /// restore that is running at that moment has this long to finish.
+    /// </summary>
     private const long LongestGrace = 6 * 3_600_000;
 
     private const long LongestPause = 600_000;
@@ -31,7 +36,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     private long Grace => Math.Min(_keep, LongestGrace);
 
     /// <summary>Applies the rules in the background, from time to time.</summary>
-    /// <param name="failure">That of a write. If it says that the store is full, expired files are deleted at once.</param>
+    /// <param name="failure">
+    /// The error of a failed write to the store, or null. If it says that the store is full, expired files are deleted without a
+    /// grace period.
+    /// </param>
     public void StartIfDue(Exception? failure = null)
     {
         bool needsRoom = failure is not null && (FileErrors.IsDiskFull(failure) || BucketClient.IsFull(failure));
@@ -65,7 +73,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
                 }
                 else
                 {
-                    // Without the mark, the earlier files are part of the backup again.
+                    // The snapshot that should take their place is not intact. Delete the marker, which makes the earlier files
+                    // part of the backup again.
                     store.Delete($"{series.Name}/{due.Name}");
                 }
             }
@@ -76,7 +85,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             foreach (Expiry expiry in FindFirstToKeep(catalog, series, now - _keep).Select(first => new Expiry(first, now))
                 .TakeWhile(each => series.Current.Any(each.Covers)).Where(each => IsSafe(catalog, series, each)).Take(1))
             {
-                // The check may have taken long, and the grace period begins only now.
+                // Read the clock again, because verifying the snapshot may have taken long, and the grace period begins only now.
                 Stamp marked = clock.Now;
                 Expire(series, expiry with { Steady = marked.Steady }, marked, needsRoom);
             }
@@ -89,7 +98,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         await _running.ConfigureAwait(false);
     }
 
-    /// <summary>The choices, the best first: nothing if the whole series may go, then the bases saved before a limit.</summary>
+    /// <summary>
+    /// Returns the candidates for the first base snapshot to keep, starting with the one that removes most. That is
+    /// <c>Expiry.Nothing</c> if the whole series may go. Then come the snapshots that were saved before the limit, newest first.
+    /// </summary>
     private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
     {
         bool isReplaced = catalog.IsReplaced(series);
@@ -100,7 +112,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             yield return Expiry.Nothing;
         }
 
-        // A base that version 0.2.0 took after a rollback has no number, so segments that expired before it would seem lost.
+        // Skip a snapshot that version 0.2.0 took after a rollback. It has no segment number, so the numbered segments that
+        // expired before it would appear to be lost.
         long numbered = series.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
         foreach (BaseFile file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
         {
@@ -119,11 +132,11 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
         catch (OperationCanceledException) when (_isEnded)
         {
-            // The next run continues.
+            // The backup is stopping. Its next run continues the work.
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or BackupException)
         {
-            // After a failed write, the cause has been reported already.
+            // If a failed write has triggered this attempt, that failure has been reported already.
             if (!needsRoom)
             {
                 report.Failures.With("disk").Add();
@@ -132,7 +145,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
     }
 
-    /// <summary>Whether an expiry removes no base snapshot, or an intact one takes their place.</summary>
+    /// <summary>
+    /// Whether an expiry is safe: either it removes no base snapshot, or an intact snapshot remains to take the place of those
+    /// that it removes.
+    /// </summary>
     private bool IsSafe(BackupCatalog catalog, BackupSeries series, Expiry expiry)
     {
         if (!series.Files.Keys.Any(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal)
@@ -154,7 +170,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             return false;
         }
 
-        // A store that refuses deletions, or is full, must not cause a download at every attempt.
+        // Reuse a recent result. Otherwise a store that refuses deletions, or is full, would cause a download of the snapshot at
+        // every attempt.
         if (_intactAt.TryGetValue((series.Name, file), out long last) && clock.Now.Steady - last < Grace)
         {
             return true;
@@ -192,7 +209,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
         catch (IOException) when (needsRoom)
         {
-            // A full disk has no room for the mark.
+            // The store is too full even for the marker, so delete the expired files first.
             Delete(series, expiry);
             Mark();
         }
@@ -200,7 +217,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         void Mark() => RecordFile.Write(store, $"{series.Name}/{expiry.Name}", now, new FileHead(series.Head));
     }
 
-    /// <summary>The names of bases come first, so that no base stays without its changes.</summary>
+    /// <summary>
+    /// Deletes the files that a marker covers. In the order of their names, base snapshots come before segments, so an
+    /// interruption never leaves a snapshot without the changes after it.
+    /// </summary>
     private void Delete(BackupSeries series, Expiry expiry)
     {
         string[] names = [.. series.Files.Keys.Where(expiry.Covers).Order(StringComparer.Ordinal)];

@@ -2,7 +2,7 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>What the parts of a running backup share, and what lasts from one connection to the next.</summary>
+/// <summary>The objects that the parts of a running backup share. They outlast each connection to a member.</summary>
 internal sealed record RunContext(IBackupStore Store, RunOptions Options, RunReport Report, BackupClock Clock)
 {
     public Retention Retention { get; } = new(Store, Options.Keep, Clock, Report);

@@ -16,6 +16,9 @@ internal sealed record RunOptions(IReadOnlyList<EtcdClientOptions> Sources, Time
     /// <summary>How many bytes of changes may wait in memory while the store is unavailable.</summary>
     public long QueueBytes { get; init; } = Math.Min(256 << 20, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
 
-    /// <summary>How often the cluster is asked for its revision. The times of changes are known about this exactly.</summary>
+    /// <summary>
+    /// How often the cluster is asked for its revision. This is also about the precision with which the times of changes are
+    /// known.
+    /// </summary>
     public TimeSpan Tick => SaveInterval < TimeSpan.FromSeconds(1) ? SaveInterval : TimeSpan.FromSeconds(1);
 }

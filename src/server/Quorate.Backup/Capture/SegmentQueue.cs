@@ -9,10 +9,13 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunReport report, Retention retention)
 {
-    /// <summary>The bound while the store works, so that a backup that is catching up needs little memory.</summary>
+    /// <summary>
+    /// The limit of the queue in bytes while the store works, so that a backup that is catching up needs little memory. While the
+    /// store is unavailable, the larger <c>RunOptions.QueueBytes</c> applies.
+    /// </summary>
     private const long UsualBytes = 4 << 20;
 
-    /// <summary>A store that takes longer for a segment counts as unavailable.</summary>
+    /// <summary>If a segment has waited this long to be written, the store counts as unavailable.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
     private readonly Channel<Entry> _entries = Channel.CreateUnbounded<Entry>();
@@ -31,7 +34,10 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
         _entries.Writer.TryWrite(entry);
     }
 
-    /// <summary>Waits until more changes may be received. Until then, only the cluster has them.</summary>
+    /// <summary>
+    /// Waits until the queue has room, so that more changes may be received. While the backup waits, new changes exist only in
+    /// the cluster.
+    /// </summary>
     public async Task WaitForSpaceAsync(CancellationToken cancellation)
     {
         if (Volatile.Read(ref _bytes) >= options.QueueBytes)
@@ -88,7 +94,8 @@ internal sealed class SegmentQueue(IBackupStore store, RunOptions options, RunRe
         {
             (bool wasCompleted, long began) = (_completed.Task.IsCompleted, options.Time.GetTimestamp());
 
-            // A store that has retried by itself for long must not delay the end twice.
+            // After Complete, each segment gets one more attempt. A slow attempt that was already running counts as that one,
+            // because the store has then retried by itself, and the shutdown should not wait for it twice.
             bool IsLast() => wasCompleted || (_completed.Task.IsCompleted && options.Time.GetElapsedTime(began) > s_patience);
             try
             {

@@ -6,21 +6,27 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Collects what a cluster tells into segments. After an <see cref="IOException"/> of a temporary file, the writer is of no more
-/// use; the segments that it has closed are.
+/// Collects the changes and other records of a cluster into segments. After an <see cref="IOException"/> from its temporary file,
+/// the writer must not be used again. The segments that it has already closed stay valid.
 /// </summary>
 /// <param name="head">What each segment begins with, apart from its revision.</param>
 /// <param name="position">Where the history ends, or begins if it is new.</param>
-/// <param name="number">That of the last segment; 0 for none.</param>
+/// <param name="number">The number of the last segment of the series; 0 if there is none.</param>
 internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position position, int number, Stamp start) : IDisposable
 {
-    /// <summary>The bytes at which a segment should be saved.</summary>
+    /// <summary>The size in bytes at which a segment counts as full and should be saved.</summary>
     private const long FullLength = 16 << 20;
 
-    /// <summary>A clock that is corrected by less was not set.</summary>
+    /// <summary>
+    /// The host's clock counts as set only if it deviates from the steady clock by more than this many milliseconds between two
+    /// records.
+    /// </summary>
     private const long SmallCorrection = 1000;
 
-    /// <summary>In bytes. A buffer that doubles beyond this size briefly takes up to six times as much.</summary>
+    /// <summary>
+    /// The size in bytes beyond which a segment moves to a temporary file. It is a small share of the available memory, because a
+    /// buffer that doubles briefly takes up to six times as much.
+    /// </summary>
     private static readonly long s_mostInMemory = Math.Min(2 * FullLength, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
     private Stream _records = new MemoryStream();
@@ -37,7 +43,10 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
 
     public FileHead Head => head;
 
-    /// <summary>Is saved with each segment. The writer advances its revision and its sample; the caller sets the rest.</summary>
+    /// <summary>
+    /// The position that is saved at the end of each segment. The writer advances its revision and its sample; the caller sets
+    /// the other fields.
+    /// </summary>
     public Position Position => position;
 
     /// <summary>The last revision of which all changes were added.</summary>
@@ -47,18 +56,23 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
 
     public bool IsFull => _records.Length >= FullLength;
 
-    /// <summary>Not in the middle of a revision, whose other changes are still to come.</summary>
+    /// <summary>
+    /// Whether the last revision is complete. It is false while further changes of that revision are still to come.
+    /// </summary>
     public bool IsWhole => _partial == 0;
 
     /// <summary>
-    /// Whether the host's clock was set since the last record. Records then keep the former clock until the segment is saved.
+    /// Whether the host's clock was set since the last record. Further records then get the time that the clock would have shown
+    /// otherwise, until the segment is closed.
     /// </summary>
     public bool WasClockSet(Stamp now) => Math.Abs(now.Wall - _last.Wall - (now.Steady - _last.Steady)) > SmallCorrection;
 
     /// <summary>Adds changes, in the order in which the cluster sent them.</summary>
-    /// <param name="events">None of a revision before; at least one.</param>
+    /// <param name="events">At least one event. None may belong to a revision that is already complete.</param>
     /// <param name="isWhole">True if no more changes of the last event's revision follow.</param>
-    /// <param name="notBefore">When the changes were made at the earliest, if they come late; else 0.</param>
+    /// <param name="notBefore">
+    /// If the changes arrive late, the earliest time at which they may have been made; otherwise 0.
+    /// </param>
     /// <exception cref="SeriesLostException">A revision is missing.</exception>
     public void Add(ArraySegment<Event> events, bool isWhole, Stamp now, long notBefore)
     {
@@ -88,7 +102,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         }
     }
 
-    /// <summary>Adds a record of another kind.</summary>
+    /// <summary>Adds a record that is not a change of keys, such as a lease or a hash.</summary>
     /// <param name="accountRows">As for <see cref="RecordFile.Append"/>.</param>
     public void Add(Record record, Stamp now, Stream? accountRows = null)
     {
@@ -96,7 +110,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         _wholeLength = IsWhole ? _records.Length : _wholeLength;
     }
 
-    /// <summary>Forgets the changes of a revision whose others will not come any more.</summary>
+    /// <summary>Removes the changes of an incomplete last revision, because the rest of it will not arrive.</summary>
     public void DropPartialRevision()
     {
         _records.SetLength(_wholeLength);
@@ -114,7 +128,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         var closed = new ClosedSegment(segment, position.Clone(), _changes, records, _overflow);
         (_after, _changes, _wholeLength) = (Revision, 0, 0);
 
-        // Nobody knows when in between the clock was set, so both segments cover that time.
+        // It is unknown when since the last record the clock was set. So the next segment also covers that period, by the new
+        // setting of the clock.
         _from = _last = wasClockSet ? new Stamp(Math.Max(now.Wall - sinceLast, 0), now.Steady - sinceLast) : _last;
         if (_overflow is not null)
         {
@@ -154,7 +169,9 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         (_changes, _partialChanges, _partial) = (_changes + _partialChanges, 0, 0);
     }
 
-    /// <summary>Within a segment, time never goes back and never jumps.</summary>
+    /// <summary>
+    /// Appends a record with its time. That time is adjusted so that it never goes back and never jumps within a segment.
+    /// </summary>
     private void Append(Record record, Stamp now, Stream? accountRows = null)
     {
         if (IsEmpty)
@@ -165,7 +182,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         long length = _records.Length + record.CalculateSize() + (accountRows?.Length ?? 0);
         if (_overflow is null && length > s_mostInMemory)
         {
-            // One revision can be of any size, such as the deletion of all keys.
+            // Continue in a temporary file. A segment cannot end inside a revision, and one revision can be of any size, such as
+            // the deletion of all keys.
             _overflow = ScratchFile.Create(store, length);
             ((MemoryStream)_records).WriteTo(_overflow.Stream);
             _records = _overflow.Stream;

@@ -1,4 +1,4 @@
 namespace Quorate.Backup.Capture;
 
-/// <summary>What a backup has cannot be continued: another one begins.</summary>
+/// <summary>The current series cannot be continued without a gap, so the backup must begin a new one.</summary>
 internal sealed class SeriesLostException(string reason) : Exception(reason);

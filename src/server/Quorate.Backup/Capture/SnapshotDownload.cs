@@ -7,11 +7,12 @@ using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>A snapshot of a member in a temporary file, whose hash and pages were found right.</summary>
-/// <param name="Begun">When its first bytes came. It has the state of a moment just before.</param>
-/// <param name="Administration">What the cluster said just before the snapshot.</param>
+/// <summary>A snapshot of a member in a temporary file, whose hash and pages have been verified.</summary>
+/// <param name="Begun">When the first bytes arrived. The snapshot has the state of a moment just before that.</param>
+/// <param name="Administration">The users, roles and members that the cluster reported just before the snapshot.</param>
 /// <param name="AccountRows">
-/// The rows of its users and roles. Null if those were changed just then, so that they may not be the described ones.
+/// The rows of the snapshot's users and roles. Null if those changed while the snapshot began, because they might then not match
+/// <c>Administration</c>.
 /// </param>
 internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, Stamp Begun, Administration Administration,
     ScratchFile? AccountRows) : IDisposable

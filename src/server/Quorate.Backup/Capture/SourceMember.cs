@@ -8,12 +8,14 @@ using Quorate.Protocol;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// One member, as the source of a backup. All calls go to it alone, so that what it has answered once holds for the next call
-/// too. Its methods throw an <see cref="EtcdException"/> when it cannot be reached or refuses.
+/// One member, as the source of a backup. All calls go to this member alone, so a revision that it has reported once is also
+/// available to the next call. Its methods throw an <see cref="EtcdException"/> when it cannot be reached or refuses.
 /// </summary>
 internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
 {
-    /// <summary>The smallest key, and the end of a range without one.</summary>
+    /// <summary>
+    /// A single zero byte. As a key it is the smallest one, and as a range end it means that the range has no end.
+    /// </summary>
     private static readonly ByteString s_zero = ByteString.CopyFrom(0);
 
     private readonly EtcdClient _client = new(options);
@@ -21,7 +23,8 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     public string Endpoint => options.Endpoints[0];
 
     /// <summary>
-    /// Where the cluster is now, confirmed by a quorum: a member that lags or was cut off cannot pretend that nothing happens.
+    /// Returns the cluster's id, revision and term from a linearizable read. A quorum confirms it, so a member that lags or is
+    /// cut off cannot make the backup believe that nothing has changed.
     /// </summary>
     public async Task<ResponseHeader> ReadHeadAsync(CancellationToken cancellation) =>
         (await ReadAsync(new RangeRequest { Key = s_zero, CountOnly = true }, cancellation).ConfigureAwait(false)).Header;
@@ -40,7 +43,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
             && (!sample.HasCount || sample.Count == await CountKeysAsync(revision, cancellation).ConfigureAwait(false));
     }
 
-    /// <summary>The member reads its whole database for this.</summary>
+    /// <summary>Asks for the hash of the history up to a revision. The member reads its whole database for this.</summary>
     public async Task<ClusterHash> ReadHashAsync(long revision, CancellationToken cancellation)
     {
         HashKVResponse response = await CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
@@ -55,7 +58,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     /// <param name="revision">The first revision whose changes the watch delivers.</param>
     public async Task<WatchReader> WatchAsync(long revision, CancellationToken cancellation)
     {
-        // In fragments, so that a revision with a million changes needs no more memory than another one.
+        // Ask for fragments, so that a revision with a million changes needs no more memory than a small one.
         var all = new WatchCreateRequest { Key = s_zero, RangeEnd = s_zero, StartRevision = revision, Fragment = true };
         var watch = new WatchReader(_client, all, cancellation)
         {
@@ -66,7 +69,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
         };
         try
         {
-            // The caller learns of a compaction when it reads that revision.
+            // A compacted start revision is not reported here. The caller finds it out when it reads keys at that revision.
             return await watch.ReadAsync().ConfigureAwait(false) is { Canceled: true, CompactRevision: 0 } refusal
                 && EtcdErrors.KindOf(refusal.CancelReason) != EtcdErrorKind.Compacted
                 ? throw new EtcdException(StatusCode.Cancelled, refusal.CancelReason)
@@ -83,7 +86,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
         _client.OpenAsync((calls, options) => new Maintenance.MaintenanceClient(calls).Snapshot(new SnapshotRequest(), options),
             cancellation);
 
-    /// <summary>The time that a lease was granted for, in seconds; 0 if there is none any more.</summary>
+    /// <summary>Returns the time to live with which a lease was granted, in seconds; 0 if the lease no longer exists.</summary>
     public async Task<long> ReadLeaseTimeAsync(long lease, CancellationToken cancellation)
     {
         var request = new LeaseTimeToLiveRequest { ID = lease };

@@ -40,7 +40,10 @@ internal static class CompleteLog
         }
     }
 
-    /// <summary>A snapshot of term 1 comes from a restore, and one without its last entry from a leader.</summary>
+    /// <summary>
+    /// Whether applying the log's own entries leads to a snapshot's state. It does not for a snapshot of term 1, which a restore
+    /// has made, nor for one whose last entry is not in the log, which a leader has sent.
+    /// </summary>
     private static bool ResultsFromEntries(WalSnapshot snapshot, WalContents log) => snapshot.Index == 0
         || (snapshot.Term > 1 && snapshot.Index <= (ulong)log.Entries.Count
             && log.Entries[(int)snapshot.Index - 1].Term == snapshot.Term);

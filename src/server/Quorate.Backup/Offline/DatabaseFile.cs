@@ -77,7 +77,7 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
         var scan = new SpaceScan(keyspace, request, ranges, ValueLengths.CapacityFor(keyspace, ranges));
         while (scan.Step())
         {
-            // Nobody else waits for a turn.
+            // Run the steps without pauses, because no clients have to be served in between.
         }
 
         SpaceResponse response = scan.Finish(backend);
@@ -101,7 +101,7 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
 
     private T Read<T>(Func<Keyspace, Backend, T> read)
     {
-        // Opened for writing, an empty file would become a new database.
+        // Check the file read-only first. The backend opens it for writing, and would take an empty file for a new database.
         Open().Dispose();
         using Backend backend = Explain(OpenBackend);
         return read(new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)), backend);
@@ -121,7 +121,9 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
         return Explain(() => BoltDatabase.Open(new PrivateFiles(timeout), path, new BoltOptions { ReadOnly = true }));
     }
 
-    /// <summary>Opens a database; what is none is reported in bbolt's words, and with what exactly is wrong.</summary>
+    /// <summary>
+    /// Opens a database. If the file is not a valid one, the error begins with bbolt's wording, followed by the exact fault.
+    /// </summary>
     private static T Explain<T>(Func<T> open)
     {
         try

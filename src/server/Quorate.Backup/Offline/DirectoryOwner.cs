@@ -47,8 +47,9 @@ internal sealed class DirectoryOwner : IDisposable
     }
 
     /// <summary>
-    /// Gives this user what root has created at the path since <see cref="Of"/>. A failure is only logged, because the files are
-    /// whole, and some containers and network file systems let nobody change an owner.
+    /// Gives the directory's owner the files that root has created at the path since <see cref="Of"/> was called. A failure is
+    /// only logged, because the files themselves are complete, and some containers and network file systems let nobody change an
+    /// owner.
     /// </summary>
     public void Receive()
     {
@@ -74,13 +75,14 @@ internal sealed class DirectoryOwner : IDisposable
     {
         using var file = PathHandle.Open(path, follows: false);
 
-        // A file with several names may be a hard link to one in another place.
+        // Skip a file with several links. The user could have made it a hard link to a file of root in another place.
         if (file.User != PathHandle.Root || !(file.IsDirectory || file.Links == 1))
         {
             return;
         }
 
-        // A directory comes after its entries, so that its new owner cannot replace them in the meantime.
+        // Change the entries of a directory before the directory itself, so that its new owner cannot replace them in the
+        // meantime.
         foreach (string entry in file.IsDirectory ? Directory.GetFileSystemEntries(file.Path) : [])
         {
             ChangeOwner(entry);

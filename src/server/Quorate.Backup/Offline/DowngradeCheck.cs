@@ -9,10 +9,10 @@ namespace Quorate.Backup.Offline;
 /// <summary>Whether a log can be read by an older version of etcd: it may hold nothing that came later (spec 05 §6).</summary>
 internal static class DowngradeCheck
 {
-    /// <summary>The one field of a request that came after 3.5; etcd's own tests write it.</summary>
+    /// <summary>The number of the only request field that was added after etcd 3.5. Only etcd's own tests write it.</summary>
     private const int FieldSince36 = 9900;
 
-    /// <summary>What forbids a member to go back to a version; null if nothing does.</summary>
+    /// <summary>Returns the reason why a member's log prevents a downgrade to a version; null if there is none.</summary>
     public static string? FindObstacle(string dataDirectory, Version target)
     {
         string directory = $"{dataDirectory}/member/wal";

@@ -18,7 +18,10 @@ internal sealed partial class PathHandle : IDisposable
     private readonly SafeFileHandle _file;
     private readonly FileStatus _status;
 
-    /// <summary>A file whose status cannot be read looks like a file of root without a name.</summary>
+    /// <summary>
+    /// Reads the status of an open file. If that fails, all fields are zero, so the file appears to belong to root and to have no
+    /// links.
+    /// </summary>
     public PathHandle(SafeFileHandle file)
     {
         _file = file;

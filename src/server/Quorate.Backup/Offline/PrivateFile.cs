@@ -6,8 +6,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Backup.Offline;
 
 /// <summary>
-/// The content of a database file in memory of this process alone: what is written to it never reaches the disk, and no copy is
-/// made there. A file that a running member uses is read as a whole, in the time between two of its commits.
+/// A database file as a private copy in the memory of this process. What is written to it never reaches the disk, and no copy is
+/// made on the disk. If a running member uses the file, it is read as a whole between two of that member's commits.
 /// </summary>
 internal sealed unsafe partial class PrivateFile : IFile
 {
@@ -21,7 +21,7 @@ internal sealed unsafe partial class PrivateFile : IFile
     private const int Chunk = 16 << 20;
     private const int PageOfMemory = 1 << 16;
 
-    /// <summary>Address space for what is written behind the file's end.</summary>
+    /// <summary>The bytes of address space that are reserved for writes beyond the end of the file.</summary>
     private const long Headroom = 1L << 30;
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
@@ -37,7 +37,7 @@ internal sealed unsafe partial class PrivateFile : IFile
         Length = file.Length;
         if (s_files.IsPortable)
         {
-            // Windows counts this memory as used even if it is never touched.
+            // Reserve less room here, because Windows counts this memory as used even if it is never touched.
             _room = (2 * Length) + (Headroom / 4);
             _start = Allocate();
             return;
@@ -56,9 +56,9 @@ internal sealed unsafe partial class PrivateFile : IFile
     public long Length { get; private set; }
 
     /// <summary>
-    /// Opens a file that is there. <see cref="BackupException"/> if a member changes it faster than it can be read.
+    /// Opens an existing file. Throws a <see cref="BackupException"/> if a member changes it faster than it can be read.
     /// </summary>
-    /// <param name="patience">How long to try that.</param>
+    /// <param name="patience">How long to keep trying to read a file that a member changes; 0 for no limit.</param>
     public static PrivateFile Open(string path, TimeSpan patience)
     {
         var source = (LocalFile)s_files.Open(path, OpenMode.Read);
@@ -130,7 +130,7 @@ internal sealed unsafe partial class PrivateFile : IFile
 
     public void Sync()
     {
-        // Nothing of it is to last.
+        // There is nothing to sync, because changes are never meant to reach the disk.
     }
 
     public bool TryLock(LockKind kind) => true;
@@ -191,7 +191,10 @@ internal sealed unsafe partial class PrivateFile : IFile
         }
     }
 
-    /// <summary>Nobody changes the file: its pages are read when they are needed.</summary>
+    /// <summary>
+    /// Maps the file copy-on-write, so that its pages are read only when they are needed. That is safe because the lock keeps
+    /// members from changing the file.
+    /// </summary>
     private void MapContent()
     {
         if (Length > 0 && Map((nint)_start, (nuint)Length, ReadAndWrite, Private | Fixed | WithoutReserve,
@@ -202,8 +205,9 @@ internal sealed unsafe partial class PrivateFile : IFile
     }
 
     /// <summary>
-    /// A commit uses pages anew that the commit before it gave up. So the pages of a state are whole as long as no later one has
-    /// been committed, which the two meta pages tell.
+    /// Reads a file that a running member changes. A commit overwrites only pages that the state before it does not use, so the
+    /// pages of a state stay intact until the next commit is complete. If the meta pages are the same before and after the
+    /// reading, no commit has completed meanwhile, and the copy is consistent. Otherwise it is read again.
     /// </summary>
     private void ReadBetweenCommits(TimeSpan patience)
     {
@@ -211,7 +215,7 @@ internal sealed unsafe partial class PrivateFile : IFile
         byte[] before = Metas();
         do
         {
-            // The longest time without a commit begins behind one.
+            // Wait briefly for a commit to happen. Starting just after one leaves the most time until the next.
             for (int wait = 0; wait < 60 && Metas().AsSpan().SequenceEqual(before); wait++)
             {
                 Thread.Sleep(2);
@@ -232,7 +236,8 @@ internal sealed unsafe partial class PrivateFile : IFile
     }
 
     /// <summary>
-    /// The beginnings of all pages that may be the second meta page, whatever size pages have; and of the first.
+    /// Returns the first bytes of the first meta page, and of every place where the second one may be, since the page size is not
+    /// known here.
     /// </summary>
     private byte[] Metas()
     {
@@ -264,7 +269,7 @@ internal sealed unsafe partial class PrivateFile : IFile
 
         public void Dispose()
         {
-            // The memory is the file's.
+            // There is nothing to release, because the memory belongs to the PrivateFile.
         }
     }
 }

@@ -18,7 +18,7 @@ internal sealed class PrivateFiles(TimeSpan patience) : IFileSystem
 
     public void SyncDirectory(string path)
     {
-        // Nothing was changed.
+        // There is nothing to sync, because no directory is ever changed.
     }
 
     public void CreateDirectory(string path) => throw Refused(path);

@@ -16,7 +16,9 @@ internal sealed class PeerCheck(Func<TlsClient> readTls)
 {
     private const int MaxResponseBytes = 64 * 1024;
 
-    /// <summary>An empty member takes some seconds to notice that the last member of its cluster has stopped.</summary>
+    /// <summary>
+    /// How often a member without data is asked. It takes some seconds to notice that the last member of its cluster has stopped.
+    /// </summary>
     private const int MaxAttempts = 30;
 
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(2);
@@ -39,7 +41,7 @@ internal sealed class PeerCheck(Func<TlsClient> readTls)
             return null;
         }
 
-        // The loopback URL of a remote member would lead to a process on this host.
+        // Skip the loopback client URLs of a remote member, because they would lead to a process on this host.
         string[] clientUrls = [.. member.ClientUrls.Where(each => IsLoopback(url) || !IsLoopback(each))];
         for (int attempt = 1; ; attempt++)
         {

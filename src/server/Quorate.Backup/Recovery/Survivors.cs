@@ -5,7 +5,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Recovery;
 
-/// <summary>The members of one cluster whose directories are at hand, and what they can do together.</summary>
+/// <summary>
+/// The members of one cluster whose data directories are available after a failure. It determines which directory is the most
+/// complete, whether they still form a quorum, and whether writes may have been lost.
+/// </summary>
 internal sealed class Survivors
 {
     /// <param name="reports">At least one.</param>
@@ -26,19 +29,21 @@ internal sealed class Survivors
                     $"  {report.Path}: history {report.Lineage?.ToString() ?? "unknown"}")));
         }
 
-        // By the rule of elections, the first one has every acknowledged entry which any of them has.
+        // Sort as Raft compares logs in an election: by last term, then by last index. The first directory then has every
+        // acknowledged entry that any of them has.
         Reports = [.. reports.OrderByDescending(report => report.LastTerm).ThenByDescending(report => report.LastIndex)
             .ThenBy(report => report.NeedsNewLog).ThenByDescending(report => report.DatabaseIndex)];
         CheckForSecondCluster();
         Whole = [.. WithWholeLog.Where(report => report.DatabaseLoss is null).DistinctBy(report => report.MemberId)];
         Candidate = Whole.Count > 0 ? Whole[0] : Best;
 
-        // The candidate needs votes by the membership that it knows, even if another member knows of a later one.
+        // Include the candidate's own memberships. It counts votes by the membership that it knows, even if another member knows
+        // a later one.
         Memberships = [.. Candidate.Memberships.Views.Concat(Reports.SelectMany(report => report.Memberships.Views))
             .Where(each => each.Index >= Candidate.State.Commit).Select(each => each.View)];
     }
 
-    /// <summary>The most complete one first.</summary>
+    /// <summary>The reports of all directories, with the most complete one first.</summary>
     public IReadOnlyList<DirectoryReport> Reports { get; }
 
     public DirectoryReport Best => Reports[0];
@@ -63,8 +68,9 @@ internal sealed class Survivors
     public bool HasQuorum => Memberships.Select(VotersOf).All(voters => CountPresent(voters) >= QuorumOf(voters));
 
     /// <summary>
-    /// Whether other members could have agreed on entries without these. Each entry that was acknowledged is on a quorum, so it
-    /// is here too if fewer than that are missing, under every membership that may have been in force.
+    /// Whether acknowledged writes may be missing from these directories. Each acknowledged entry is stored on a quorum. If the
+    /// voters without an intact log here are fewer than a quorum, at least one directory here has the entry. That must hold under
+    /// every membership that may have been in force.
     /// </summary>
     public bool MayHaveLost =>
         Electorates.Any(voters => voters.Count == 0 || voters.Count(LacksLog) >= QuorumOf(voters));
@@ -82,7 +88,10 @@ internal sealed class Survivors
 
     public static int QuorumOf(IReadOnlyList<ulong> voters) => Majority.Of(voters.Count);
 
-    /// <summary>Whether a directory was made anew under the id of a member that has run.</summary>
+    /// <summary>
+    /// Whether a directory was emptied and bootstrapped again under the id of a member that had already run. Its log then lacks
+    /// what that member had acknowledged.
+    /// </summary>
     public bool WasWiped(DirectoryReport report) => report.LastTerm <= 1
         && Reports.Any(other => other.Cluster.StandingOf(report.MemberId) == Standing.Started && other.LastTerm > 1);
 
@@ -102,7 +111,10 @@ internal sealed class Survivors
 
     private bool LacksLog(ulong id) => WithWholeLog.All(report => report.MemberId != id);
 
-    /// <summary>One that was already made a cluster by itself must not get a twin.</summary>
+    /// <summary>
+    /// Throws if the directories have diverged into separate clusters, for example because one was already recovered alone.
+    /// Recovering from them together would hide that they hold different histories.
+    /// </summary>
     private void CheckForSecondCluster()
     {
         DirectoryReport[] alone = [.. Reports

@@ -14,14 +14,15 @@ namespace Quorate.Backup.Restore;
 internal static class BackupRestore
 {
     /// <summary>
-    /// For a lease whose own time is not known. Keys that outlive their owner can be deleted by hand, but keys that vanish
-    /// before anybody has looked are lost.
+    /// The time to live for a restored lease whose own is not known. It is long, because keys that outlive their owner can be
+    /// deleted by hand, whereas keys that vanish before anybody has looked are lost.
     /// </summary>
     public const long DefaultLeaseSeconds = 86_400;
 
     /// <summary>
-    /// The current revision is raised to a multiple of this, higher than the last saved one by at least as much: clients may have
-    /// seen later ones, and a cluster needs a week for so many at 1,600 writes a second.
+    /// A restore raises the current revision to a multiple of this number that exceeds the last saved revision by at least as
+    /// much. Clients may have seen revisions after the last saved one, and must not see those numbers again with other content.
+    /// At 1,600 writes a second, a cluster needs a week for this many revisions.
     /// </summary>
     private const long RevisionStep = 1_000_000_000;
 
@@ -30,7 +31,7 @@ internal static class BackupRestore
     /// Whether the restored revision stays the current one, and earlier ones stay readable. Otherwise the revision and the term
     /// are raised.
     /// </param>
-    /// <param name="members">Those of the new cluster.</param>
+    /// <param name="members">The number of members in the new cluster.</param>
     /// <exception cref="BackupException">Other members may have been restored to that point with another revision.</exception>
     public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, int members,
         TimeProvider time, long leaseSeconds = DefaultLeaseSeconds)
@@ -47,7 +48,8 @@ internal static class BackupRestore
             LeaseSeconds = leaseSeconds,
         };
 
-        // The later series may be that of the members which were restored a minute ago.
+        // All members of the new cluster must get the same revision. A later series changes the result, and it may have been
+        // begun by following the members that were restored a minute ago.
         if (!keepsRevision && members > 1
             && plan.RaisedRevision != Raise(catalog.Histories.Where(each => each.Number <= series.Number)))
         {
@@ -82,11 +84,11 @@ internal static class BackupRestore
         long? time;
         long lastRow;
 
-        // Without syncs: the database is synced as a whole when it becomes that of a member.
+        // The replay needs no syncs, because the database is synced as a whole when the member's files are written.
         progress("checking the database");
         using (Backend backend = Backend.Open(LocalFileSystem.Instance, path, new BoltOptions { UnsafeNoSync = true }))
         {
-            // All revisions before a raised one count as compacted.
+            // If the revision is raised, all earlier ones count as compacted, so the replay may delete obsolete rows as it goes.
             time = ChangeReplay.Run(series, start, plan.Revision, plan.RaisedRevision, backend, metadata, progress).Time;
             notes.AddRange(metadata.Write(backend, plan.LeaseSeconds));
             if (backend.ReadAll(Buckets.Alarm).Count > 0)
@@ -127,8 +129,10 @@ internal static class BackupRestore
 
     /// <param name="BaseRevision">The revision of the base snapshot that was used.</param>
     /// <param name="Time">When the backup received the revision; null if it came as part of the snapshot.</param>
-    /// <param name="Token">For the other members; see <see cref="RestoreToken"/>.</param>
-    /// <param name="Notes">What the operator must know, which includes the following two.</param>
+    /// <param name="Token">
+    /// The text with which the other members are restored to the same state; see <see cref="RestoreToken"/>.
+    /// </param>
+    /// <param name="Notes">Messages for the operator. They also describe what the next two parameters report.</param>
     /// <param name="AreAccountsUncertain">Whether users and roles may not be those of the moment.</param>
     /// <param name="GuessedLeases">The leases whose own time is not known.</param>
     public sealed record Result(long BaseRevision, long? Time, string Token, IReadOnlyList<string> Notes,

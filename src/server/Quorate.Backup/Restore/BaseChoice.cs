@@ -6,9 +6,9 @@ namespace Quorate.Backup.Restore;
 internal static class BaseChoice
 {
     /// <summary>Copies the database of the newest snapshot that is whole and not later than a point.</summary>
-    /// <param name="chosen">The only one to try; null for any.</param>
-    /// <param name="notes">Gets a line for each damaged one.</param>
-    /// <exception cref="BackupException">There is none.</exception>
+    /// <param name="chosen">The only snapshot to try; null to try all candidates.</param>
+    /// <param name="notes">Receives a line for each damaged snapshot that is skipped.</param>
+    /// <exception cref="BackupException">The series has no suitable snapshot.</exception>
     /// <exception cref="DamagedBackupException">All are damaged.</exception>
     public static BaseFile Copy(RestorePoint point, BaseFile? chosen, Stream target, List<string> notes, ShowProgress progress)
     {
@@ -31,8 +31,9 @@ internal static class BaseChoice
     }
 
     /// <summary>
-    /// The best first. A quiet cluster has several snapshots of one revision, with other users. One that is later than the point
-    /// is used only if there is no other.
+    /// Returns the base snapshots from which a point can be restored, newest first. A quiet cluster can have several snapshots of
+    /// the same revision, with different users and roles. One of those that was taken after the point's time comes last, so it is
+    /// used only if there is no other.
     /// </summary>
     public static IEnumerable<BaseFile> Candidates(RestorePoint point)
     {

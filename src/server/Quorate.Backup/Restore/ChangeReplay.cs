@@ -43,7 +43,8 @@ internal sealed class ChangeReplay
             || (metadata is not null && segment.Through == start.Revision && segment.Number >= start.Number))];
         long total = segments.Where(segment => segment.After < to).Sum(segment => series.Files[segment.Name]), done = 0;
 
-        // After a rollback, an old base can follow numbered segments, and an old segment can overlap those that have the users.
+        // Find the segment numbers at which to start and stop. After a rollback to version 0.2.0, a snapshot without a number can
+        // follow numbered segments, and a segment without a number can overlap the numbered ones that record the users.
         int previous = start.Number > 0 ? start.Number
             : series.Segments.LastOrDefault(segment => !segment.IsOld && segment.Through < start.Revision).Number;
         int needed = segments.LastOrDefault(segment => !segment.IsOld && segment.After <= to).Number;

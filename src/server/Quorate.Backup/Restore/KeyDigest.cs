@@ -3,7 +3,10 @@ using System.Security.Cryptography;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>Stands for a key in large sets. It is cryptographic, because clients choose the keys.</summary>
+/// <summary>
+/// A 128-bit digest that represents a key in large sets, to save memory. The hash is cryptographic, because clients choose the
+/// keys and could otherwise cause collisions.
+/// </summary>
 internal static class KeyDigest
 {
     public static UInt128 Of(ReadOnlySpan<byte> key)

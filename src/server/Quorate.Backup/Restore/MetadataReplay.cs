@@ -12,12 +12,12 @@ namespace Quorate.Backup.Restore;
 /// Finds the leases, users and roles of a restore point in the records after a base snapshot, and writes them into its database.
 /// A backup learns of them a little later than they are changed, so records after the point are needed too.
 /// </summary>
-/// <param name="info">What is known of the base; null if that was lost.</param>
+/// <param name="info">The record from the base snapshot's info file; null if that file is missing or damaged.</param>
 internal sealed class MetadataReplay(RestorePoint point, Record? info)
 {
     private const int ListedLeases = 10;
 
-    /// <summary>A moment is not known more exactly than this, in milliseconds.</summary>
+    /// <summary>The precision in milliseconds to which the time of a restore point is known.</summary>
     private const long Inexactness = 1000;
 
     /// <summary>The lease of each key that was put with one, by a hash of the key.</summary>
@@ -26,7 +26,9 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     private readonly long _since = info is null ? 0 : Stamp.Of(info).Steady;
     private readonly Administration? _ofBase = info?.Base.Administration;
 
-    /// <summary>What was last read before the point, and the first reading after it.</summary>
+    /// <summary>
+    /// The last reading of users and roles up to the restore point. The next field has the first reading after the point.
+    /// </summary>
     private Administration? _wanted = info?.Base.Administration;
     private Administration? _next;
     private Accounts? _copy;
@@ -35,7 +37,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     private bool _isPastChanges;
     private string? _loss;
 
-    /// <summary>Whether later segments can add nothing.</summary>
+    /// <summary>Whether all records that matter have been seen, so that later segments need not be read.</summary>
     public bool IsComplete => _position is null
         ? _isPastChanges
         : _position.AdministrationRead is { } read && !IsByPoint(read) && (HasWantedAccounts || _isPastCopy)
@@ -44,14 +46,16 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     /// <summary>Whether users and roles may not be those of the point. A note says so.</summary>
     public bool AreAccountsUncertain { get; private set; }
 
-    /// <summary>The leases that got a time which is not their own.</summary>
+    /// <summary>The leases that were restored with the default time to live, because their own is not known.</summary>
     public IReadOnlyList<long> GuessedLeases { get; private set; } = [];
 
     private Administration? Restored => _copy?.Description ?? _ofBase;
 
     private bool HasWantedAccounts => HaveSameAccounts(Restored, _wanted);
 
-    /// <summary>Takes a change up to the point.</summary>
+    /// <summary>
+    /// Records the lease to which a change attaches its key. It is called for each change up to the restore point.
+    /// </summary>
     public void Add(Event change)
     {
         long lease = change.Type == Event.Types.EventType.Delete ? 0 : change.Kv.Lease;
@@ -68,13 +72,15 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         }
     }
 
-    /// <param name="isAfterChanges">Whether the record is of a segment after that with the last revision.</param>
+    /// <param name="isAfterChanges">
+    /// Whether the record comes from a segment after the one that has the last restored revision.
+    /// </param>
     public void Add(Record record, bool isAfterChanges)
     {
         _position = record.Position ?? _position;
         _isPastChanges |= IsPast(record);
 
-        // After the point, the id may be that of another lease.
+        // After the restore point, do not overwrite a known time to live. The id may have been granted again for another lease.
         if (record.Lease is { } lease && !((isAfterChanges || _isPastChanges) && _seconds.ContainsKey(lease.Id)))
         {
             _seconds[lease.Id] = lease.TtlSeconds;
@@ -107,12 +113,16 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         }
     }
 
-    /// <summary>Takes a segment whose changes are not needed. If it is damaged, the keys can still be restored.</summary>
+    /// <summary>
+    /// Reads the leases, users and roles from a segment whose changes of keys are not needed. Damage is only noted, because the
+    /// keys can still be restored.
+    /// </summary>
     public void AddOptional(IEnumerable<Record> records, bool isAfterChanges)
     {
         try
         {
-            // Nothing counts before the checksum. Of the changes, one that is after the point tells enough.
+            // Collect the records before using any, because the checksum is verified only at the end. Of the changes, keep only
+            // the first one after the restore point, which shows where that point was passed.
             bool isPast = false;
             Record[] all = [.. records.Where(record => record.Changes is null || (!isPast && (isPast = IsPast(record))))];
             Array.ForEach(all, record => Add(record, isAfterChanges));
@@ -125,7 +135,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
     public void NoteLoss(string what) => _loss ??= what;
 
-    /// <summary>Writes leases, users and roles. Returns what the operator must know of them.</summary>
+    /// <summary>Writes leases, users and roles into the database. Returns notes about them for the operator.</summary>
     /// <param name="leaseSeconds">For leases whose own time is not known.</param>
     public IReadOnlyList<string> Write(Backend backend, long leaseSeconds)
     {
@@ -157,12 +167,18 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
     private bool IsPast(Record record) => record.Changes?.Events[^1].Kv.ModRevision > point.Revision;
 
-    /// <summary>The latest state has all that was read, also while changes were still on their way.</summary>
+    /// <summary>
+    /// Whether a reading of users and roles was made at or before the restore point. When the latest state of a series is
+    /// restored, every reading counts, even one at a revision whose changes had not yet arrived.
+    /// </summary>
     private bool IsByPoint(Reading read) => point.Steady == 0
         ? read.Revision <= point.Revision || point.Revision == point.History.End
         : read.Revision <= point.Revision && read.Steady <= point.Steady;
 
-    /// <summary>Without its lease, a key would never expire: for example, the lock of a process that has ended.</summary>
+    /// <summary>
+    /// Recreates the leases of the restored keys, and returns notes for the operator. Without its lease a key would never expire,
+    /// such as the lock of a process that has ended.
+    /// </summary>
     private IEnumerable<string> WriteLeases(Backend backend, long leaseSeconds)
     {
         var ofBase = new HashSet<long>();
@@ -171,7 +187,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             ofBase.Add((long)MetaKeys.Decode(key));
             if (Protocol.Leases.Lease.Parser.ParseFrom(row) is { RemainingTTL: > 0 } lease)
             {
-                // This checkpoint is as old as the snapshot, and the lease may have been renewed since.
+                // Clear the checkpoint of the remaining time. It is as old as the snapshot, and the lease may have been renewed
+                // since.
                 lease.RemainingTTL = 0;
                 backend.Put(Buckets.Lease, key, lease.ToByteArray());
             }
@@ -215,7 +232,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             yield return $"Users and roles are those of {Moments.Text(info!.Time)}, when the first snapshot was taken.";
         }
 
-        // Keys are saved also when the cluster is lost, but it can then no longer be asked for its users.
+        // The last reading may be older than the restore point. When a cluster is lost, the changes received so far are still
+        // saved, but it can no longer be asked for its users.
         if (_position?.AdministrationRead is { } last && IsByPoint(last)
             && (last.Revision < point.Revision || last.Steady + Inexactness < point.Steady))
         {

@@ -4,7 +4,10 @@ using Quorate.CommandLine;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>Finds the state that a cluster had at a time of the backup's host, whose clock may have been set meanwhile.</summary>
+/// <summary>
+/// Finds the state that a cluster had at a given time. The time is that of the backup host's clock, which may have been set
+/// forwards or backwards while the backup ran.
+/// </summary>
 internal static class MomentSearch
 {
     /// <param name="time">In milliseconds since 1970.</param>
@@ -37,7 +40,8 @@ internal static class MomentSearch
             }
         }
 
-        // A series has the time between two of its runs, even if a later series ends earlier by a clock that was set back.
+        // If no segment covers the time, it may fall between two runs of the backup. The series still covers such a pause, even
+        // if a later series seems to end earlier because the clock was set back.
         covering = covering.Count > 0 ? covering : gaps.FindAll(gap => IsPause(gap.History.Segments, gap.Index));
         if (covering.Count == 0 && histories.Where(each => each.Number >= (before?.History.Number ?? 0))
             .Select(each => FindBaseWithoutSegments(each, time)).LastOrDefault(point => point is not null) is { } alone)
@@ -47,7 +51,8 @@ internal static class MomentSearch
 
         if (covering.Count == 0)
         {
-            // The gaps that are left come from a wrong clock, and nobody knows on which side of them it was wrong.
+            // Any remaining gap was caused by a wrong clock. It is unknown whether the clock was wrong before or after the gap,
+            // so a time in it cannot be resolved.
             return gaps.Count == 0 && before is var (series, index) ? Resolve(series, index, time)
                 : throw new BackupException($"the backup has no data for {Moments.Text(time)}"
                     + (before is null ? "" : ". It did not run then, or the clock of its host was wrong: use --revision")
@@ -59,23 +64,32 @@ internal static class MomentSearch
             return Resolve(only.History, only.Index, time);
         }
 
-        // Two states may have one revision, and other users.
+        // List each choice only once. Two matching states may have the same revision, and differ only in their users.
         throw new BackupException($"the clock of the backup's host was set back, and showed {Moments.Text(time)} more than once. "
             + "Choose one of:" + string.Concat(covering.Select(place => Scan(place.History, place.Index, time))
                 .Select(point => $"\n  --history {point.History.Name} --revision {point.Revision}").Distinct()));
     }
 
-    /// <summary>The newest base snapshot that was taken by a time, and is later than all segments that are left.</summary>
+    /// <summary>
+    /// Returns the point of the newest base snapshot that was taken by the given time and is later than all remaining segments;
+    /// null if there is none.
+    /// </summary>
     private static RestorePoint? FindBaseWithoutSegments(BackupSeries series, long time) => series.Bases
         .Where(file => series.Segments.All(segment => segment.Through < file.Revision) && series.ReadInfo(file)?.Time <= time)
         .Select(file => new RestorePoint(series, file.Revision, 0, []) { IsUncertain = true }).LastOrDefault();
 
-    /// <summary>Whether the time between a segment and the next is in no other. Otherwise the clock was wrong.</summary>
+    /// <summary>
+    /// Whether the time between a segment and the next is a real pause of the backup. If another segment overlaps that period,
+    /// the clock was wrong instead.
+    /// </summary>
     private static bool IsPause(IReadOnlyList<Segment> segments, int index) =>
         segments.Take(index).All(earlier => earlier.To <= segments[index].To || earlier.From >= segments[index + 1].From)
         && segments.Skip(index + 2).All(later => later.From >= segments[index + 1].From || later.To <= segments[index].To);
 
-    /// <summary>Only the first record of an old segment has its time. A damaged one begins at no time.</summary>
+    /// <summary>
+    /// Returns the time at which a segment begins. The old format has that time only in the first record, and not in the name. If
+    /// that record is damaged, the result is the maximum value, which matches no time.
+    /// </summary>
     private static long StartOf(BackupSeries series, Segment segment)
     {
         try
@@ -97,14 +111,18 @@ internal static class MomentSearch
             return point;
         }
 
-        // A snapshot may be ahead of the watch. The host's clock may have been set before it was taken.
+        // The first snapshot may be ahead of the changes that the watch had delivered by that time. It can be used if it was
+        // taken by then. Compare by the steady clock, because the host's clock may have been set in between.
         bool wasTaken = series.ReadInfo(first) is { } info && Stamp.Of(info).Steady <= point.Steady;
         return wasTaken ? point with { Revision = first.Revision } : throw new BackupException(
             $"{Moments.Text(time)} is revision {point.Revision}, and {series.Name} can be restored "
             + $"from revision {first.Revision} on");
     }
 
-    /// <summary>Reads from a segment that was begun by a time, until something says what the cluster did after it.</summary>
+    /// <summary>
+    /// Finds the restore point for a time, starting with a segment that began at or before that time. It reads on until a later
+    /// change or a recorded position proves that no change up to that time is missing.
+    /// </summary>
     private static RestorePoint Scan(BackupSeries series, int index, long time)
     {
         Segment start = series.Segments[index];
@@ -130,7 +148,9 @@ internal static class MomentSearch
                 }
                 else
                 {
-                    // The steady clock stands still between two runs. The later run may read users in its first millisecond.
+                    // Keep the point's steady time before the start of the next segment. The steady clock stands still between
+                    // two runs, so a reading of users in the first millisecond of the later run could otherwise count as before
+                    // the point.
                     long limit = Stamp.Of(record).Steady - (record.Time > time ? 1 : 0);
                     point = record.Head is null ? point : point with { Steady = Math.Min(point.Steady, limit) };
                     found ??= revision > point.Revision ? WithNextChange(point, record, time) : null;

@@ -7,15 +7,15 @@ namespace Quorate.Backup.Restore;
 /// <summary>Finds the newest row of each key in a database, whose rows are in the order of their revisions.</summary>
 internal static class NewestRows
 {
-    /// <summary>What an entry takes in memory beside its key.</summary>
+    /// <summary>The memory of one entry in bytes, in addition to its key.</summary>
     private const int EntryBytes = 130;
 
     private static readonly Comparer<Entry> s_byKey =
         Comparer<Entry>.Create((one, other) => one.Key.AsSpan().SequenceCompareTo(other.Key));
 
     /// <summary>
-    /// Returns the names of the rows in the order of their keys, deletions too. Each pass over the database finds as many of the
-    /// next keys as fit into a number of bytes.
+    /// Returns the database key of each key's newest row, including tombstones, in the order of the keys. Each pass over the
+    /// database finds as many of the next keys as fit into <paramref name="maxBytes"/>.
     /// </summary>
     public static IEnumerable<byte[]> Find(BoltBucket rows, KeyRange range, long maxBytes)
     {
@@ -31,7 +31,10 @@ internal static class NewestRows
         }
     }
 
-    /// <summary>Also returns the first key that did not fit; null if all did.</summary>
+    /// <summary>
+    /// Makes one pass over the database for the keys from a start on. Returns their newest rows, and the first key that did not
+    /// fit into memory, or null if all did.
+    /// </summary>
     private static (SortedSet<Entry> Found, byte[]? Next) Scan(BoltBucket rows, KeyRange range, byte[] start, long maxBytes)
     {
         var found = new SortedSet<Entry>(s_byKey);

@@ -10,10 +10,13 @@ namespace Quorate.Backup.Restore;
 /// </summary>
 internal sealed class ObsoleteRows
 {
-    /// <summary>They take about 45 MB.</summary>
+    /// <summary>The number of keys that one pass handles. Their digests take about 45 MB.</summary>
     private const int KeysInPass = 1_250_000;
 
-    /// <summary>Each deletion may rewrite a page, and the old page is free only after the commit.</summary>
+    /// <summary>
+    /// The number of deletions in one commit. It limits the growth of the file: each deletion may rewrite a page, and the old
+    /// page is free only after the commit.
+    /// </summary>
     private const int DeletionsInCommit = 2000;
 
     private readonly HashSet<UInt128> _seen = [];
@@ -65,7 +68,7 @@ internal sealed class ObsoleteRows
             }
             else if (!_seen.Add(key) || RevisionKey.Decode(cursor.Key).IsTombstone || cursor.Value.IsEmpty)
             {
-                // An empty row has raised the revision in an earlier restore.
+                // An empty row is the marker with which an earlier restore has raised the revision. It is obsolete too.
                 _backend.Delete(Buckets.Key, cursor.Key.ToArray());
             }
         }

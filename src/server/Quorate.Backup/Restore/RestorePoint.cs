@@ -4,14 +4,18 @@ namespace Quorate.Backup.Restore;
 
 /// <summary>A state that can be restored.</summary>
 /// <param name="Revision">The restored store has all changes up to this revision.</param>
-/// <param name="Steady">The moment by the steady clock; 0 for the last one at which the revision was the current one.</param>
-/// <param name="Notes">What the operator must know of the choice.</param>
+/// <param name="Steady">
+/// The time of the point by the backup's steady clock; 0 for the last moment at which the revision was the current one.
+/// </param>
+/// <param name="Notes">Messages for the operator about how this point was chosen.</param>
 internal sealed record RestorePoint(BackupSeries History, long Revision, long Steady, IReadOnlyList<string> Notes)
 {
     /// <summary>Whether the cluster may have had a later revision at the time that was asked for. A note says so.</summary>
     public bool IsUncertain { get; init; }
 
-    /// <exception cref="BackupException">It is not in the backup, or several times. The message names the choices.</exception>
+    /// <exception cref="BackupException">
+    /// The requested state is not in the backup, or is there several times. The message names the choices.
+    /// </exception>
     /// <exception cref="DamagedBackupException">The segment with the time cannot be read.</exception>
     public static RestorePoint Find(BackupCatalog catalog, RestoreRequest request)
     {

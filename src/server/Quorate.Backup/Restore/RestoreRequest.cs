@@ -6,7 +6,7 @@ internal sealed record RestoreRequest
     /// <summary>A name such as "history-0001"; null to look in all histories.</summary>
     public string? History { get; init; }
 
-    /// <summary>0 for none.</summary>
+    /// <summary>The revision to restore; 0 if none is requested.</summary>
     public long Revision { get; init; }
 
     public DateTimeOffset? Time { get; init; }

@@ -4,8 +4,9 @@ using Quorate.Storage.Files;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// Where a member is made from a snapshot: beside its final place, where it appears as a whole. What was made is removed unless
-/// all of it succeeded, since a server would take an incomplete directory for an empty cluster.
+/// The directories into which a member is restored. The files are written in a staging directory, which is renamed to its final
+/// name only when it is complete. After a failure everything is removed, because a server would take an incomplete directory for
+/// an empty cluster.
 /// </summary>
 internal sealed class RestoreTarget : IDisposable
 {
@@ -37,7 +38,10 @@ internal sealed class RestoreTarget : IDisposable
     /// <summary>Where the log is made.</summary>
     public string WalDirectory => $"{(_separateWal ?? _data).Staging}/{_walName}";
 
-    /// <summary>Takes two directories that are missing or empty; <see cref="BackupException"/> for others.</summary>
+    /// <summary>
+    /// Claims the data directory and the directory of the log. Throws a <see cref="BackupException"/> unless each is missing or
+    /// empty.
+    /// </summary>
     /// <param name="wal">The directory of the log if it is not in that of the data.</param>
     public static RestoreTarget Claim(string data, string? wal)
     {
@@ -65,7 +69,10 @@ internal sealed class RestoreTarget : IDisposable
         }
     }
 
-    /// <summary>Lets the member appear. What root has made goes to the owner of the directory in which it was made.</summary>
+    /// <summary>
+    /// Moves the finished files to their final place. If root has created them in another user's directory, they are given to
+    /// that user.
+    /// </summary>
     public void Complete()
     {
         if (_separateWal is not null)
@@ -81,7 +88,7 @@ internal sealed class RestoreTarget : IDisposable
         }
         catch (IOException)
         {
-            // The restore is reported as failed, so it must not stand in the way of the next attempt.
+            // Undo the move. The restore is reported as failed, so its result must not block the next attempt.
             s_files.Move($"{_data.Location}/member", _data.StagingEntry);
             throw;
         }

@@ -7,8 +7,9 @@ using Quorate.Backup.Archive.Records;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// The text with which each further member is restored exactly as the first one was, however the backup has grown. It has the
-/// name of the series and the revision for people, then the plan and a checksum that binds it to this backup.
+/// The text with which each further member is restored exactly as the first one was, even if the backup has grown since. It
+/// consists of the name of the series and the revision, for people to read, and then the encoded plan with a checksum that binds
+/// it to this backup.
 /// </summary>
 internal static class RestoreToken
 {
@@ -18,13 +19,14 @@ internal static class RestoreToken
     {
         byte[] bytes = plan.ToByteArray();
 
-        // The name of a segment has the millisecond at which it was written.
+        // The checksum includes the name of the plan's last segment. That name contains times in milliseconds, so another backup
+        // is very unlikely to have it.
         string last = series.Segments.FirstOrDefault(segment => !segment.IsOld && segment.Number == plan.LastSegment).Name;
         byte[] check = SHA256.HashData([.. bytes, .. System.Text.Encoding.UTF8.GetBytes($"{series.Head.ClusterId} {last}")]);
         return $"{series.Name}.{plan.Revision}.{Base64Url.EncodeToString([.. bytes, .. check.AsSpan(0, CheckSize)])}";
     }
 
-    /// <exception cref="BackupException">It is mistyped, or of another backup.</exception>
+    /// <exception cref="BackupException">The token is mistyped, or belongs to another backup.</exception>
     public static RestorePlan Parse(string token, BackupCatalog catalog)
     {
         try
@@ -37,7 +39,7 @@ internal static class RestoreToken
         }
         catch (Exception error) when (error is FormatException or InvalidProtocolBufferException)
         {
-            // It is reported below.
+            // A malformed token gets the same error as a wrong one, below.
         }
 
         throw BackupException.InvalidArgument("--point is not what a restore from this backup has printed: it is mistyped, or "

@@ -11,16 +11,26 @@ namespace Quorate.Backup.Restore;
 /// </summary>
 internal static class RestoredTerm
 {
-    /// <summary>More elections than the old cluster can have held after its last recorded term.</summary>
+    /// <summary>
+    /// The minimum by which the term is raised. It exceeds the number of elections that the old cluster can have held after its
+    /// last recorded term.
+    /// </summary>
     private const long Margin = 1_000_000_000;
 
-    /// <summary>Depends only on the file and the flags, so that all hosts compute the same term.</summary>
-    /// <param name="stored">The term in the snapshot. etcd 3.4 stores none; earlier restores show in the revision too.</param>
+    /// <summary>
+    /// Returns the term for a restore from a snapshot. It depends only on the file and the flags, so that all hosts compute the
+    /// same term.
+    /// </summary>
+    /// <param name="stored">
+    /// The term in the snapshot. etcd 3.4 stores none, so the revision is used if it is higher: an earlier restore has raised it
+    /// along with the term.
+    /// </param>
     public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
         Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);
 
     /// <summary>
-    /// Grows by one each second, so that it also exceeds the terms of earlier restores that the backup has never followed.
+    /// Returns the term for a restore from a backup. It adds the current time in seconds to the last recorded term, so that it
+    /// also exceeds the terms of earlier restores whose clusters the backup has never followed.
     /// </summary>
     public static ulong OfBackup(BackupCatalog catalog, DateTimeOffset now) =>
         catalog.Histories.Max(LastRecorded) + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
@@ -45,7 +55,7 @@ internal static class RestoredTerm
         }
     }
 
-    /// <summary>0 if no intact segment has a term.</summary>
+    /// <summary>Returns the last term that an intact segment of a series records; 0 if there is none.</summary>
     private static ulong LastRecorded(BackupSeries series) => series.Segments.Reverse()
         .Select(segment => series.TryRead(segment.Name, record => record is { Position: not null } or { Followed: not null }))
         .Select(record => record?.Position?.Term ?? record?.Followed.Term).FirstOrDefault(term => term is not null) ?? 0;

@@ -35,10 +35,12 @@ internal sealed class TargetDirectory : IDisposable
         Location = _isGuarded ? Hold(existing, follows: true).Path : existing;
     }
 
-    /// <summary>Leads to the directory; before <see cref="Create"/>, to the nearest one that exists.</summary>
+    /// <summary>
+    /// A path that leads to the target directory. Before <see cref="Create"/>, it leads to the nearest ancestor that exists.
+    /// </summary>
     public string Location { get; private set; }
 
-    /// <summary>Leads to the staging directory; empty before <see cref="Create"/>.</summary>
+    /// <summary>A path that leads to the staging directory; empty before <see cref="Create"/>.</summary>
     public string Staging { get; private set; } = "";
 
     /// <summary>The name of the staging directory, for renaming it.</summary>
@@ -107,7 +109,10 @@ internal sealed class TargetDirectory : IDisposable
             || (Path.GetDirectoryName(path) is { } parent && IsBelowOtherUser(parent));
     }
 
-    /// <summary>Some network file systems give root's files to another user, so a new file shows which owner to expect.</summary>
+    /// <summary>
+    /// Whether a directory is empty and belongs to this process's user, and so was not replaced by another user. Some network
+    /// file systems map root to another owner, so the expected owner is taken from a newly created file.
+    /// </summary>
     private static bool IsNewAndOurs(PathHandle directory)
     {
         if (Directory.EnumerateFileSystemEntries(directory.Path).Any())

@@ -9,8 +9,9 @@ using Amazon.S3.Model;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// Sends the requests for one prefix in a bucket: with a time limit, again after a failure that may pass, and with errors that
-/// an operator understands. The SDK's own retries are off, since they do not cover the body of a download.
+/// Sends the requests for one prefix in a bucket. It gives each a time limit, retries it after a transient failure, and
+/// translates errors into messages that an operator understands. The SDK's own retries are off, because they do not cover the
+/// body of a download.
 /// </summary>
 internal sealed class BucketClient : IDisposable
 {
@@ -21,7 +22,10 @@ internal sealed class BucketClient : IDisposable
 
     private const int SlowestUpload = 128 << 10;
 
-    /// <summary>Until the first answer, a failure is more likely a wrong setting than an outage, and is reported soon.</summary>
+    /// <summary>
+    /// The number of attempts for a request as long as the service has never answered one. A failure is then more likely a wrong
+    /// setting than an outage, and should be reported soon.
+    /// </summary>
     private const int FirstAttempts = 3;
 
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
@@ -51,7 +55,7 @@ internal sealed class BucketClient : IDisposable
 
     public string Name { get; }
 
-    /// <summary>Empty, or ends with '/'.</summary>
+    /// <summary>The prefix of all object names of the backup. It is empty, or ends with '/'.</summary>
     public string Prefix { get; }
 
     public S3Options Options { get; }
@@ -98,7 +102,8 @@ internal sealed class BucketClient : IDisposable
                     continue;
                 }
 
-                // The SDK lets exceptions of many types through, such as those of parsing an answer that is not from S3.
+                // Handle exceptions of any type here. The SDK lets many through, for example those from parsing a response that
+                // does not come from S3.
                 failingSince ??= Options.Time.GetTimestamp();
                 bool gaveUp = _hasAnswered
                     ? Options.Time.GetElapsedTime(failingSince.Value) >= Options.RetryTime
@@ -132,7 +137,8 @@ internal sealed class BucketClient : IDisposable
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {
-            // Only this code counts: a missing bucket, and a proxy without its service, answer with the status 404 too.
+            // Only this error code means that the file is missing. A missing bucket, and a proxy that cannot reach its service,
+            // respond with the status 404 too.
             return null;
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "AccessDenied")
@@ -192,7 +198,10 @@ internal sealed class BucketClient : IDisposable
         _ => error.InnerException is not AuthenticationException,
     };
 
-    /// <summary>The SDK's own exception comes from a source of credentials, such as a role whose source has expired.</summary>
+    /// <summary>
+    /// Whether an error may be cured by reloading the credentials. That includes the SDK's own client exception, which it throws
+    /// if a source of credentials fails, such as a role whose source has expired.
+    /// </summary>
     private static bool ConcernsCredentials(Exception error) => error is AmazonClientException
         or AmazonServiceException { StatusCode: HttpStatusCode.Unauthorized }
         or AmazonServiceException { ErrorCode: "ExpiredToken" or "InvalidToken" or "InvalidTokenId" or "TokenRefreshRequired" }

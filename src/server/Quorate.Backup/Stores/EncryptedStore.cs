@@ -8,7 +8,10 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
 {
     public const string Suffix = ".enc";
 
-    /// <summary>A key is wrong if this many files, taken from all over the backup, have another.</summary>
+    /// <summary>
+    /// The key counts as wrong once this many files, sampled from all over the backup, were encrypted with another key and none
+    /// with this one.
+    /// </summary>
     private const int SampledFiles = 16;
 
     private volatile bool _isKeyChecked;
@@ -53,7 +56,8 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         IDisposable claim = inner.Claim();
         try
         {
-            // No other writer can add files from here on, so this result also holds for an empty store.
+            // The store is claimed, so no other writer can add files with another key. The check therefore stays valid even if
+            // the store is still empty.
             CheckKey();
             _isKeyChecked = true;
             return claim;
@@ -102,7 +106,10 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         _isKeyChecked = names.Length > 0;
     }
 
-    /// <summary>Whether some files have another key and none has this one. Damaged files say nothing.</summary>
+    /// <summary>
+    /// Whether some of the files were encrypted with another key, and none with the given one. Files with a damaged header are
+    /// ignored.
+    /// </summary>
     private bool IsWrong(EncryptionKey given, string[] names)
     {
         int others = 0, step = Math.Max(1, names.Length / SampledFiles);

@@ -15,10 +15,11 @@ internal sealed class EncryptionKey
     private readonly byte[] _secret;
 
     /// <param name="content">The bytes of a key file.</param>
-    /// <exception cref="BackupException">They are too few or too many.</exception>
+    /// <exception cref="BackupException">The content is too short or too long for a key.</exception>
     public EncryptionKey(ReadOnlySpan<byte> content, string path)
     {
-        // Editors, shells and secret managers change the white space and the encoding of a text, and add a last line break.
+        // If the key is text, ignore its white space and its encoding. Editors, shells and secret managers change both, and add a
+        // final line break.
         byte[]? text = ReadText(content) is { } all
             ? Encoding.UTF8.GetBytes(string.Concat(all.Where(letter => !char.IsWhiteSpace(letter))))
             : null;
@@ -35,7 +36,7 @@ internal sealed class EncryptionKey
 
     public string Path { get; }
 
-    /// <summary>Tells keys apart, and reveals nothing of them.</summary>
+    /// <summary>An identifier that distinguishes keys without revealing anything about their secrets.</summary>
     public byte[] Id { get; }
 
     /// <exception cref="BackupException">The file cannot be read, or is no key.</exception>
@@ -57,7 +58,10 @@ internal sealed class EncryptionKey
     public byte[] ForFile(ReadOnlySpan<byte> salt, string name) =>
         HKDF.DeriveKey(HashAlgorithmName.SHA256, _secret, 32, salt.ToArray(), Encoding.UTF8.GetBytes($"quorate file {name}"));
 
-    /// <summary>Returns null for bytes that are no text. Most random bytes are valid UTF-16, so that must be ASCII.</summary>
+    /// <summary>
+    /// Decodes a key file as text; returns null if it is binary. UTF-16 is accepted only if it has just ASCII characters, because
+    /// most random bytes are valid UTF-16.
+    /// </summary>
     private static string? ReadText(ReadOnlySpan<byte> content)
     {
         string? text = content switch

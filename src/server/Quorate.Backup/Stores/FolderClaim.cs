@@ -3,8 +3,9 @@ using Quorate.Storage.Files;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// The right to write to a folder: a locked file, and a directory with a random name for unfinished files. That directory also
-/// shows that the folder is still the one that was claimed, and not the empty mount point below it.
+/// The right to write to a folder. It consists of a locked file, and a directory with a random name for unfinished files. That
+/// directory also proves that the folder is still the one that was claimed. If a share is unmounted, the directory vanishes, and
+/// the backup does not write into the empty mount point.
 /// </summary>
 internal sealed class FolderClaim : IDisposable
 {
@@ -69,7 +70,8 @@ internal sealed class FolderClaim : IDisposable
     {
         if (!Directory.Exists(UnfinishedDirectory))
         {
-            // A share may have come back between these calls, so the listing must lack the directory too.
+            // A network share may have come back since the check above. So report a lost claim only if one listing shows the
+            // backup without the directory.
             string[] names = Directory.Exists(_folder) ? [.. s_files.List(_folder)] : [];
             if (!names.Contains(Path.GetFileName(UnfinishedDirectory))
                 && names.Any(name => name.StartsWith(StoredNames.HistoryPrefix, StringComparison.Ordinal)))

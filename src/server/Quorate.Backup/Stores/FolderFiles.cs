@@ -5,7 +5,9 @@ namespace Quorate.Backup.Stores;
 /// <summary>Files and directories in folders that may be mounted from elsewhere.</summary>
 internal static class FolderFiles
 {
-    /// <summary>The answer of a file system that cannot sync directories, such as older ones for Windows' shares.</summary>
+    /// <summary>
+    /// The error EINVAL, which a file system returns if it cannot sync directories. Older clients for Windows shares do that.
+    /// </summary>
     private const int InvalidArgument = 22;
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
@@ -45,15 +47,19 @@ internal static class FolderFiles
         }
         catch (IOException error) when (FileErrors.HasCode(error, InvalidArgument))
         {
-            // The server of the share decides that.
+            // The file system cannot sync directories. The server of the share decides when the names are durable.
         }
         catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
         {
-            // A directory that may not be read was made long ago, by somebody else.
+            // The directory cannot be opened for a sync. This user did not create such a directory, so it has existed for some
+            // time.
         }
     }
 
-    /// <summary>Runs a step that removes something unfinished. If it fails, the next claim of the folder removes that.</summary>
+    /// <summary>
+    /// Runs a step that removes an unfinished file, and ignores a failure. The next claim of the folder removes unfinished files
+    /// that are left in it.
+    /// </summary>
     public static void TryCleanUp(Action step)
     {
         try
@@ -62,7 +68,7 @@ internal static class FolderFiles
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // The failure that led here is the one to report.
+            // Ignore this error, so that it does not hide the failure that made the cleanup necessary.
         }
     }
 }

@@ -74,7 +74,8 @@ internal sealed class FolderStore(string path) : IBackupStore
             return;
         }
 
-        // Durable, so that files which are deleted in an order cannot come back in another one.
+        // Sync after each deletion. Retention deletes files in a safe order, and a crash must not bring back an earlier one while
+        // a later one stays deleted.
         LocalFileSystem.Instance.Delete(file);
         FolderFiles.SyncNames(directory);
         lock (_directories)
@@ -102,7 +103,7 @@ internal sealed class FolderStore(string path) : IBackupStore
         }
         catch (DirectoryNotFoundException) when (directory.Length > 0)
         {
-            // A running backup has deleted its last file.
+            // A running backup has just deleted the last file of this directory, and with it the directory.
             return;
         }
 

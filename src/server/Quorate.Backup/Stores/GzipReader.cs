@@ -40,7 +40,10 @@ internal sealed class GzipReader : ReadOnlyStream
         base.Dispose(disposing);
     }
 
-    /// <summary>The bytes before the trailer. It always holds back as many bytes as a trailer has.</summary>
+    /// <summary>
+    /// Reads the bytes before the trailer, and verifies the trailer at the end. The end is not known in advance, so it always
+    /// holds back as many bytes as a trailer has.
+    /// </summary>
     private sealed class CheckedInput(Stream file, string path) : ReadOnlyStream
     {
         private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

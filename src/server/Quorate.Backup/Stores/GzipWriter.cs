@@ -41,7 +41,10 @@ internal sealed class GzipWriter : NewFile
     {
         public IncrementalHash Hash { get; } = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-        /// <summary>Disposing the compressor writes its last bytes, which an abandoned file must not get.</summary>
+        /// <summary>
+        /// Whether further output is dropped. It is set before an abandoned file is disposed, because disposing the compressor
+        /// would write its last bytes.
+        /// </summary>
         public bool Discards { get; set; }
 
         public override void Write(ReadOnlySpan<byte> buffer)

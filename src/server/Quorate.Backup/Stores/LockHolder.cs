@@ -10,14 +10,19 @@ internal sealed record LockHolder(string Host, int ProcessId, Guid Run, Guid Cla
 {
     private static readonly Guid s_thisRun = Guid.NewGuid();
 
-    /// <summary>Whether the lock names nobody, or a process of this host that has ended. Nobody waits for those.</summary>
+    /// <summary>
+    /// Whether the lock names nobody, or a process on this host that has ended. Such a lock can be taken over without waiting.
+    /// </summary>
     public bool IsKnownToBeGone => Run == Guid.Empty || (Host == Environment.MachineName && Run != s_thisRun
         && (ProcessId == Environment.ProcessId || !IsRunning(ProcessId)));
 
     public static LockHolder ForThisProcess() =>
         new(Environment.MachineName, Environment.ProcessId, s_thisRun, Guid.NewGuid(), 0);
 
-    /// <summary>Any other text, such as the empty lock file of a folder that was copied here, names nobody.</summary>
+    /// <summary>
+    /// Parses the content of a lock. Malformed text, such as the empty lock file of a folder that was copied here, gives a holder
+    /// that names nobody.
+    /// </summary>
     public static LockHolder Parse(string text) =>
         text.TrimEnd().Split(' ', 5) is [var id, var run, var claim, var count, var host]
         && int.TryParse(id, out int process) && Guid.TryParse(run, out Guid runId) && Guid.TryParse(claim, out Guid claimId)

@@ -54,7 +54,7 @@ internal sealed class S3Claim : IDisposable
     {
         if (_successor is null)
         {
-            // Only a new run can tell which files there are now.
+            // If the lock is gone, other files may have changed too. This run cannot know which, so only a restart can continue.
             LockHolder holder = Read(Name, retries) ?? throw new BackupException($"{_bucket.PathOf(Name)} is gone: it was "
                 + "deleted, the prefix was emptied, or another backup ran there. Restart the backup to use what is there now");
             _successor ??= holder.Claim == _self.Claim ? null : holder;
@@ -160,7 +160,8 @@ internal sealed class S3Claim : IDisposable
         }
         catch (Exception error) when (error is IOException or BackupException)
         {
-            // The next file that is written reports it. A lock that stays behind expires.
+            // If the lock was lost, the next write of a file reports that. A lock that could not be released is taken over by the
+            // next backup after Expiry.
         }
     }
 

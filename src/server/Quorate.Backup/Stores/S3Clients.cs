@@ -26,7 +26,7 @@ internal static class S3Clients
             string ofSdk = CustomRegionClient.IsNeededFor(region) ? region.Replace('_', '-').ToLowerInvariant() : region;
             if (options.Credentials is null)
             {
-                // For the SDK's client of the token service.
+                // The SDK creates its own client for the token service from these global settings.
                 (AWSConfigs.HttpClientFactory, AWSConfigs.AWSRegion) = (http, ofSdk);
             }
 
@@ -112,7 +112,9 @@ internal static class S3Clients
             Timeout = clientConfig.Timeout ?? TimeSpan.FromSeconds(30),
         };
 
-        /// <summary>With no name for its settings, each client of the SDK keeps an HTTP client of its own.</summary>
+        /// <summary>
+        /// Returns null, so that the SDK does not share HTTP clients between its clients: each keeps one of its own.
+        /// </summary>
         public override string? GetConfigUniqueString(IClientConfig clientConfig) => null;
     }
 }

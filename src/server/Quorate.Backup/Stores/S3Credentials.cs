@@ -11,7 +11,7 @@ internal sealed class S3Credentials : AWSCredentials
     private volatile AWSCredentials _current;
 
     /// <param name="given">Null to search the variables, the profile, and the role of the host.</param>
-    /// <exception cref="BackupException">There are none.</exception>
+    /// <exception cref="BackupException">No credentials were found.</exception>
     public S3Credentials(AWSCredentials? given)
     {
         try
@@ -43,7 +43,8 @@ internal sealed class S3Credentials : AWSCredentials
         }
         catch (Exception error) when (error is not OutOfMemoryException)
         {
-            // The profile may be half written. Each of the SDK's sources has its own exceptions.
+            // The profile may be in the middle of being rewritten. All exceptions are caught, because each of the SDK's sources
+            // of credentials throws its own types.
             return false;
         }
     }

@@ -3,8 +3,8 @@ using Amazon.S3.Model;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// Begins and ends the multipart uploads of a writer. The parts of an abandoned upload are in no listing, but are paid for, so
-/// every upload in a history that this writer is not working on is aborted.
+/// Begins and ends the multipart uploads of a writer. The parts of an abandoned upload do not appear in a listing of objects, but
+/// their storage is still billed. So every upload within the backup's series that this writer is not working on is aborted.
 /// </summary>
 internal sealed class S3OpenUploads(BucketClient bucket)
 {
@@ -38,7 +38,10 @@ internal sealed class S3OpenUploads(BucketClient bucket)
         }
     }
 
-    /// <summary>Does what it can: neither an outage nor a missing permission for this may stop a backup.</summary>
+    /// <summary>
+    /// Aborts the uploads that this writer is not working on. Errors are ignored, because neither an outage nor a missing
+    /// permission for this cleanup may stop a backup.
+    /// </summary>
     public void AbortAbandoned()
     {
         // Uploads under other names may belong to somebody else who uses the bucket.
@@ -78,7 +81,7 @@ internal sealed class S3OpenUploads(BucketClient bucket)
         }
         catch (IOException)
         {
-            // The next large file, or the next start, tries again.
+            // The cleanup is tried again at the next multipart upload, or at the next start.
             return null;
         }
     }

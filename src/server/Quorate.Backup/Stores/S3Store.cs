@@ -72,13 +72,14 @@ internal sealed class S3Store : IBackupStore
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken ?? "" : null;
             if (page.IsTruncated is null || (request.ContinuationToken is { } next && (next.Length == 0 || !tokens.Add(next))))
             {
-                // A part of a listing would look like a backup that has lost files.
+                // Fail instead of returning an incomplete listing, which would look like a backup that has lost files.
                 throw new IOException($"cannot list {Location}: the service does not send a whole listing as S3 does");
             }
         }
         while (request.ContinuationToken is not null);
 
-        // A folder that was copied here brings the files of its claim. Some services repeat a name on the next page.
+        // Leave out lock files, including those of a backup folder that was copied here. Remove duplicates, because some services
+        // repeat a name on the next page.
         return [.. files.Where(file => file.Name != S3Claim.Name && !FolderClaim.Owns(file.Name))
             .DistinctBy(file => file.Name).OrderBy(file => file.Name, StringComparer.Ordinal)];
     }

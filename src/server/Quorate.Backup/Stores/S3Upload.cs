@@ -18,7 +18,10 @@ internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads
 
     private ArraySegment<byte> Part => new(_part.GetBuffer(), 0, (int)_part.Length);
 
-    /// <summary>S3 takes 10,000 parts. After the first 5,000 they double every 1,000, which allows for a terabyte.</summary>
+    /// <summary>
+    /// The size of the next part in bytes. S3 allows 10,000 parts, so after the first 5,000 the size doubles every 1,000 parts.
+    /// That is enough for a terabyte.
+    /// </summary>
     private int PartLength => bucket.Options.PartLength << Math.Clamp((_parts.Count / 1000) - 4, 0, 5);
 
     public override void Write(ReadOnlySpan<byte> buffer)
@@ -45,7 +48,8 @@ internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads
 
         claim.Confirm();
 
-        // Some services ignore the condition of the request below, and others refuse it.
+        // Check first that the name is free. The request below also has that as a condition, but some services ignore the
+        // condition, and others refuse it.
         if (ReadStoredId() is not null)
         {
             throw NameIsTaken(bucket.PathOf(name));
@@ -140,7 +144,10 @@ internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads
             IfNoneMatch = condition,
         }, cancellation);
 
-    /// <summary>Null if no object has this name; empty if it was not written by an upload of this program.</summary>
+    /// <summary>
+    /// Returns the upload id in the metadata of the object with this name. It is null if there is no such object, and empty if
+    /// this program did not write it.
+    /// </summary>
     private string? ReadStoredId()
     {
         using GetObjectResponse? stored = bucket.Get(name);

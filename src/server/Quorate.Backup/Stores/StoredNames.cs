@@ -6,7 +6,7 @@ internal static class StoredNames
     /// <summary>The one file that is neither compressed nor encrypted, since it is for people who find the backup.</summary>
     public const string Readme = "README.txt";
 
-    /// <summary>Its name up to version 0.3.0.</summary>
+    /// <summary>The name that the readme file had up to version 0.3.0.</summary>
     public const string OldReadme = "README";
 
     /// <summary>All other files of a backup begin with this. The rest of a folder or a bucket is not read.</summary>
@@ -14,7 +14,10 @@ internal static class StoredNames
 
     public static bool IsReadme(string name) => name is Readme or OldReadme;
 
-    /// <summary>Lists a store without a suffix. A file that is there with and without it is listed once.</summary>
+    /// <summary>
+    /// Lists the files of a store, with a suffix removed from their names. A file that exists both with and without the suffix is
+    /// listed once.
+    /// </summary>
     public static IReadOnlyList<StoredFile> List(IBackupStore store, string prefix, string suffix) =>
         WithoutSuffix(store.List(prefix), prefix, suffix);
 

@@ -9,8 +9,8 @@ namespace Quorate.Backup.Undo;
 /// <summary>Checks that a history of a backup is the past of a running cluster.</summary>
 internal static class BackupOrigin
 {
-    /// <param name="head">Where the cluster is, read after the backup was listed.</param>
-    /// <exception cref="OtherClusterException">Something contradicts that.</exception>
+    /// <param name="head">The header of a response of the cluster, which must have been read after the backup was listed.</param>
+    /// <exception cref="OtherClusterException">The cluster's id, revision or keys contradict the series.</exception>
     public static async Task CheckAsync(BackupSeries history, LivePrefix live, ResponseHeader head,
         CancellationToken cancellation)
     {
@@ -25,7 +25,7 @@ internal static class BackupOrigin
             throw new OtherClusterException($"it has revision {history.End}, and this cluster is only at {head.Revision}");
         }
 
-        // Clusters that were started with the same flags have the same ID.
+        // Compare some keys as well, because clusters that were started with the same flags have the same ID.
         Position end = ReadEnd(history);
         long revision = await live.HasAsync(end.Revision, cancellation).ConfigureAwait(false) ? end.Revision : 0;
         foreach (SampledKey sample in end.Sample?.Keys ?? [])
@@ -40,12 +40,15 @@ internal static class BackupOrigin
             }
             catch (EtcdException error) when (error.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.Compacted)
             {
-                // This key tells nothing. The plan compares the keys of the prefix too.
+                // This key cannot be read, so it proves nothing. The undo plan later compares the keys of its prefix too.
             }
         }
     }
 
-    /// <summary>A damaged end must not prevent the use of an earlier state.</summary>
+    /// <summary>
+    /// Returns the position at the end of a series, or an empty one if that end is damaged. Damage there must not prevent the use
+    /// of an earlier state.
+    /// </summary>
     private static Position ReadEnd(BackupSeries history)
     {
         try

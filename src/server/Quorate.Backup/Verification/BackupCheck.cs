@@ -12,7 +12,8 @@ internal static class BackupCheck
     public static IReadOnlyList<string> Run(BackupCatalog catalog, TimeSpan? maxAge, TimeProvider time, Action<string> say,
         ShowProgress progress)
     {
-        // The check may take long, and sees only what was listed before it.
+        // Take the time for the age of the backup now. The check may take long, and it sees only the files that were listed
+        // before it began.
         DateTimeOffset listed = time.GetUtcNow();
         List<string> faults = [.. Readme.FindDamaged(catalog.Store)
             .Select(name => $"{catalog.Store.PathOf(name)} is damaged; nothing else depends on it")];
@@ -82,7 +83,10 @@ internal static class BackupCheck
             + $"{Count(series.Bases.Count, "base snapshot")}, {Count(series.Segments.Count, "segment")}: {verdict}";
     }
 
-    /// <summary>Null if the end is damaged, which the check of the series reports.</summary>
+    /// <summary>
+    /// Returns the time up to which a series has all changes. Returns null if its end is damaged, which the check of the series
+    /// reports.
+    /// </summary>
     private static DateTimeOffset? CompleteUntil(BackupSeries series)
     {
         try

@@ -148,7 +148,8 @@ internal sealed class SeriesCheck
                     : throw new DamagedBackupException(path, $"it has revision {found}");
             }
 
-            // The first hash after the next base covers all changes that are restored from this one.
+            // Prefer the first hash at or after the next base snapshot, because it covers all changes that are ever replayed on
+            // this one. Otherwise use the latest hash.
             long next = index + 1 < _series.Bases.Count ? _series.Bases[index + 1].Revision : long.MaxValue;
             ClusterHash[] usable =
                 [.. _hashes.Where(hash => hash.Revision >= file.Revision && Math.Max(hash.CompactRevision, 0) >= compacted)];
@@ -171,7 +172,7 @@ internal sealed class SeriesCheck
         }
         catch (DamagedBackupException) when (_faults.Count > 0)
         {
-            // The check of the segments has reported it.
+            // The check of the segments has already reported the damage.
             return;
         }
 

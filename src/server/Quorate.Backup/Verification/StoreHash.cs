@@ -7,7 +7,10 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Backup.Verification;
 
-/// <summary>Computes what a member answers to HashKV, from rows that may be compacted less (spec 03 §4.5).</summary>
+/// <summary>
+/// Computes the hash that a member returns for HashKV (spec 03 §4.5). The given rows may still include some that the member had
+/// compacted.
+/// </summary>
 internal static class StoreHash
 {
     /// <summary>Returns null where the versions of etcd do not agree on the hash.</summary>
@@ -25,7 +28,7 @@ internal static class StoreHash
             bool isNewest = seen.Add(KeyDigest.Of(RowCodec.Decode(cursor.Value).Key));
             if (!isNewest && main == asked.Revision)
             {
-                // The key was changed twice in that revision.
+                // The key was changed twice in the hashed revision, for which versions of etcd compute different hashes.
                 return null;
             }
 

@@ -33,12 +33,16 @@ internal sealed class AccountFinder(Accounts accounts)
     /// <summary>Returns the user that a certificate stands for; null if certificates do not identify users.</summary>
     public Func<X509Certificate2, string?> UserOfCertificate { get; init; } = _ => null;
 
-    /// <summary>Returns the name by which records call the holder of a certificate.</summary>
+    /// <summary>Returns the name under which the holder of a certificate appears in records of calls.</summary>
     public Func<X509Certificate2, string> NameOfCertificate { get; init; } = _ => "";
 
-    /// <summary>Called once for each connection.</summary>
+    /// <summary>
+    /// Creates the object that finds the accounts for the calls of a new connection. It is called once for each connection.
+    /// </summary>
     /// <param name="certificate">The client's certificate; null if it has none.</param>
-    /// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
+    /// <param name="countWaiting">
+    /// Called with 1 when a call begins to wait for admission, and with -1 afterwards; may be null.
+    /// </param>
     public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null,
         ClientFootprint? footprint = null)
     {
@@ -92,7 +96,7 @@ internal sealed class AccountFinder(Accounts accounts)
             return Connect(http);
         }
 
-        // The streams of one of Kestrel's HTTP/2 connections arrive on several threads.
+        // Lock the items, because the streams of one of Kestrel's HTTP/2 connections arrive on several threads.
         lock (items)
         {
             if (!items.TryGetValue(this, out object? connection))

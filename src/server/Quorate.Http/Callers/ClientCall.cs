@@ -33,10 +33,13 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>The request of a method that takes a single one; null until it is parsed.</summary>
     public object? Request { get; set; }
 
-    /// <summary>What was last proposed to the log for this call; null if nothing was.</summary>
+    /// <summary>The request that was last proposed to the Raft log for this call; null if nothing was proposed.</summary>
     public object? Proposal { get; private set; }
 
-    /// <summary>The result of <see cref="Proposal"/>, or else of the call's read; null until there is one.</summary>
+    /// <summary>
+    /// The result of applying <see cref="Proposal"/>, or the result of the call's read if it proposes nothing; null until there
+    /// is one.
+    /// </summary>
     public object? Result { get; set; }
 
     /// <summary>The size of all requests so far, in protobuf's format.</summary>
@@ -64,7 +67,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
 
     public bool NeedsOutcome { get; set; }
 
-    /// <summary>Whether a write of the call was applied. A shortage of memory then loses only the response.</summary>
+    /// <summary>
+    /// Whether a write of the call was applied. A later shortage of memory must then be reported as a lost response, and not as a
+    /// refusal.
+    /// </summary>
     public bool HasWritten { get; set; }
 
     /// <summary>Cancelled when the client cancels the call or disconnects.</summary>
@@ -73,7 +79,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Whether <see cref="Aborted"/> is cancelled.</summary>
     protected virtual bool IsAborted => Aborted.IsCancellationRequested;
 
-    /// <summary>Computed at each use, so that its distance from now stays right when the wall clock steps.</summary>
+    /// <summary>
+    /// The deadline as wall-clock time. It is computed from the monotonic clock at each use, so the time that remains stays right
+    /// when the wall clock is adjusted.
+    /// </summary>
     protected sealed override DateTime DeadlineCore => timeout is null ? DateTime.MaxValue : DateTime.UtcNow + TimeLeft;
 
     protected sealed override CancellationToken CancellationTokenCore => TokenOverride.CanBeCanceled ? TokenOverride : OwnToken;
@@ -108,8 +117,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
         memory.AdmitAsync(bytes) is { IsCompleted: false } waiting ? waiting.WaitAsync(CancellationToken) : Task.CompletedTask;
 
     /// <summary>
-    /// Returns the status to report for a failure. Clients take RESOURCE_EXHAUSTED for "nothing was applied", so a shortage of
-    /// memory must not follow a write, whichever layer has met it.
+    /// Returns the status to report for a failure. Clients assume that a call which fails with RESOURCE_EXHAUSTED had no effect,
+    /// and may repeat it. So once a write was applied, a shortage of memory is reported as UNAVAILABLE instead, whichever layer
+    /// has run into it.
     /// </summary>
     public Status OutcomeOf(Status failure) =>
         HasWritten && failure.Detail is MemoryBudget.ShortageText or MemoryBudget.LostResponseText
@@ -127,7 +137,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
         _ => _applied = timestamp,
     };
 
-    /// <summary>Returns how long each phase of a write took. The one that it has not finished lasts until now.</summary>
+    /// <summary>
+    /// Returns how long each phase of a write took. A phase that is not finished counts until <paramref name="now"/>.
+    /// </summary>
     public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) PhasesAt(long now)
     {
         if (Proposal is null)

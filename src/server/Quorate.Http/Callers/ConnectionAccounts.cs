@@ -4,7 +4,9 @@ namespace Quorate.Http.Callers;
 
 /// <summary>The accounts of the calls of one connection, and the memory that they hold on it. It is thread-safe.</summary>
 /// <param name="certified">The account of the connection's certificate; null if it has none.</param>
-/// <param name="countWaiting">Learns how the number of calls that wait for admission changes; may be null.</param>
+/// <param name="countWaiting">
+/// Called with 1 when a call begins to wait for admission, and with -1 afterwards; may be null.
+/// </param>
 /// <param name="caller">Who makes the calls that have no valid token.</param>
 internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting, Caller caller)
 {
@@ -12,13 +14,18 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
     private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(countWaiting, caller) : null;
     private readonly Dictionary<string, Charges> _users = [];
 
-    /// <summary>The latest valid token. Most connections use the same one for many calls.</summary>
+    /// <summary>
+    /// The latest valid token with its charges. It is cached because most connections use the same token for many calls.
+    /// </summary>
     private Login? _latest;
 
     /// <summary>The account for calls without a valid token, and for the connection's own buffers.</summary>
     public Account Own => WithoutToken.Account;
 
-    /// <summary>Who has last presented a valid token; without one, who has connected.</summary>
+    /// <summary>
+    /// The user that has last presented a valid token on this connection. If there is none, it is the caller that has opened the
+    /// connection.
+    /// </summary>
     public Caller Caller => _latest?.Charges.Caller ?? _own.Caller;
 
     private Charges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;

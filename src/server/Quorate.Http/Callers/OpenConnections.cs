@@ -4,8 +4,8 @@ using Quorate.Fairness;
 namespace Quorate.Http.Callers;
 
 /// <summary>
-/// The connections of a server's clients, and their running calls. An HTTP/2 connection lists its streams when it is asked, so
-/// a gRPC call pays nothing for this. It is thread-safe.
+/// Lists the open connections of a server's clients, and their running calls. An HTTP/2 connection enumerates its streams only
+/// when it is asked, so a gRPC call has no cost of registering here. It is thread-safe.
 /// </summary>
 internal sealed class OpenConnections
 {

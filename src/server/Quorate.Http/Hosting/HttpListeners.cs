@@ -24,25 +24,35 @@ namespace Quorate.Http.Hosting;
 internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor, EtcdLog log)
 {
     /// <summary>
-    /// The bytes that a client connection receives before anybody asks for them. A call that waits must count them.
+    /// The most bytes that a client connection reads ahead from its socket before a handler asks for them. A call that waits must
+    /// count them as its memory.
     /// </summary>
     public const int ReadAhead = 64 * 1024;
 
-    /// <summary>Under ASP.NET's name, a host would trace the requests to its embedded member as its own.</summary>
+    /// <summary>
+    /// The name of the source of traces and diagnostics. With ASP.NET's default name, a program that embeds a member would trace
+    /// the member's requests as its own.
+    /// </summary>
     private const string TraceSource = "Quorate.Http";
 
     private static readonly TimeSpan s_headerTime = TimeSpan.FromMinutes(5);
 
-    /// <summary>Practically infinite. Kestrel would treat an infinite time as already over.</summary>
+    /// <summary>
+    /// The time after which an idle connection is closed, which is meant to be never. It is finite because Kestrel would treat an
+    /// infinite time as already over.
+    /// </summary>
     private static readonly TimeSpan s_idleTime = TimeSpan.FromDays(365);
 
     /// <summary>Peer connections that are idle for this time are closed (spec 04 §2).</summary>
     private static readonly TimeSpan s_peerTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>All client ports share it.</summary>
+    /// <summary>The limit on open client connections, which all client ports share.</summary>
     private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(log);
 
-    /// <summary>Counts the client connections in the plan of a member.</summary>
+    /// <summary>
+    /// Registers the memory of client connections with a member's <c>HeapPlan</c>, and lets the plan close connections when they
+    /// no longer fit.
+    /// </summary>
     public void Join(HeapPlan plan)
     {
         var shedder = new ConnectionShedder(() => plan.ClientRoom, log);

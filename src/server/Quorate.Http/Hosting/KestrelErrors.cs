@@ -23,7 +23,8 @@ internal sealed class KestrelErrors(Supervisor supervisor) : ILoggerProvider, IL
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
-        // The other events are about what a client has sent.
+        // Report only these two events. Kestrel's other errors are caused by what a client has sent, and are no fault of the
+        // server.
         if (IsEnabled(logLevel) && eventId.Id is Unexpected or HandlerFailed
             && exception is not (null or IOException or SocketException or OperationCanceledException or ObjectDisposedException))
         {

@@ -10,7 +10,10 @@ namespace Quorate.Http.Http2;
 /// <param name="lost">Called at most once, on any thread, if the buffer cannot grow or is evicted.</param>
 internal sealed class CountedBuffer(Account account, Action lost) : IDisposable
 {
-    /// <summary>A message up to this size does not ask the budget. The fixed charge of its call covers it.</summary>
+    /// <summary>
+    /// A message up to this size in bytes needs no reservation in the budget. The fixed amount that each call is charged covers
+    /// it.
+    /// </summary>
     public const int SmallSize = 1024;
 
     private const int ChunkSize = 16 * 1024;

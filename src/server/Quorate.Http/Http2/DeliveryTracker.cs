@@ -3,21 +3,29 @@ using Quorate.Fairness;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Tells a stopping server whether a client has received its responses. Sockets and proxies can hold megabytes that a close
-/// would discard, so the only proof is the acknowledgement of a PING behind them. Some idle clients answer pings late, so the
-/// wait is in proportion to the data. The caller must hold the connection's lock.
+/// Tells a stopping server whether a client has received its responses. Sockets and proxies can hold megabytes that closing the
+/// connection would discard. The only proof of delivery is the acknowledgement of a PING that was sent after the data. Some idle
+/// clients answer pings late, so the time to wait for it is in proportion to the amount of unconfirmed data. The caller must hold
+/// the connection's lock.
 /// </summary>
 internal sealed class DeliveryTracker(FrameBuffer writer)
 {
-    /// <summary>In bytes. Less than this normally fits into the client's socket, and is not waited for.</summary>
+    /// <summary>
+    /// With fewer unconfirmed bytes than this, the server does not wait, because they normally fit into the client's socket
+    /// buffer.
+    /// </summary>
     private const int MinAwaited = 64 * 1024;
 
-    /// <summary>The bytes that get the full patience. In five seconds, that is about a megabit per second.</summary>
+    /// <summary>
+    /// From this many unconfirmed bytes on, the server waits for the whole time that the caller allows. With five seconds, that
+    /// assumes a client that reads about a megabit per second.
+    /// </summary>
     private const double MaxAwaited = 512 * 1024;
 
     private long? _lastDataAt;
 
-    // Offsets in the data of all responses. A ping carries its offset negated, unlike the keepalive pings.
+    // These are offsets in the data of all responses: what was written, what a ping follows, and what the client has confirmed.
+    // Such a ping carries its offset as a negative number, which distinguishes it from the keepalive pings.
     private long _written;
     private long _pinged;
     private long _delivered;
@@ -39,7 +47,10 @@ internal sealed class DeliveryTracker(FrameBuffer writer)
     /// <summary>Whether any response has advanced within this time.</summary>
     public bool HasProgressed(TimeSpan patience) => Environment.TickCount64 - _lastDataAt < patience.TotalMilliseconds;
 
-    /// <summary>Returns whether recent data may still be in transit, and makes sure that a ping follows it.</summary>
+    /// <summary>
+    /// Returns whether recent data may still be in transit. If so, it also writes a ping after that data, unless there is one
+    /// already.
+    /// </summary>
     public bool Probe(TimeSpan patience)
     {
         long unconfirmed = _written - _delivered;

@@ -3,13 +3,19 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Http.Http2;
 
 /// <summary>Receives the bytes of a connection and divides them into frames. Only the reading thread uses it.</summary>
-/// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
+/// <param name="share">
+/// The bytes that this connection may use for its input buffer, within fixed bounds. See <see cref="Http2Server.NextShare"/>.
+/// </param>
 internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive, long share)
 {
-    /// <summary>In bytes. It is enough for a client that only watches and renews leases.</summary>
+    /// <summary>
+    /// The initial size of the input buffer in bytes. It is enough for a client that only watches and renews leases.
+    /// </summary>
     private const int FirstInput = 512;
 
-    /// <summary>The buffer's size once a read has filled it. It grows further only for a larger frame.</summary>
+    /// <summary>
+    /// The size in bytes to which the input buffer grows once a read has filled it. It grows further only for a larger frame.
+    /// </summary>
     private const int BusyInput = 4096;
 
     /// <summary>

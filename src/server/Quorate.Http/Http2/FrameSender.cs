@@ -11,13 +11,14 @@ namespace Quorate.Http.Http2;
 internal sealed class FrameSender
 {
     /// <summary>
-    /// Unsent output counts in the memory budget in steps of this many bytes, so most connections never ask it.
+    /// Unsent output is charged to the memory budget in whole steps of this many bytes. Most connections stay below one step, and
+    /// never use the budget.
     /// </summary>
     private const int CountedStep = 128 * 1024;
 
     /// <summary>
-    /// The size of the output buffer in bytes at which the connection is closed. Responses wait long before that. So only a
-    /// client gets there that provokes acknowledgements and errors, and reads none.
+    /// The size of the output buffer in bytes at which the connection is closed. Responses stop being added long before that. So
+    /// the limit is reached only by a client that keeps provoking acknowledgements and errors without reading them.
     /// </summary>
     private const int MaxUnsent = 16 << 20;
 
@@ -117,7 +118,10 @@ internal sealed class FrameSender
         _context.Abort();
     }
 
-    /// <summary>Called when the connection has ended. An eviction that is on its way then does nothing.</summary>
+    /// <summary>
+    /// Releases the reservation, because the connection has ended. An eviction that is already scheduled then has no further
+    /// effect.
+    /// </summary>
     public void End()
     {
         lock (_gate)
@@ -188,7 +192,10 @@ internal sealed class FrameSender
         return change == 0 || (_writer.Length < MaxUnsent && (_unsent.TryAdd(change) || IsOrdinary));
     }
 
-    /// <summary>Called when the budget has taken the reservation. Only closing the connection would free the output.</summary>
+    /// <summary>
+    /// Called when the budget has evicted the reservation. Only closing the connection would free the output. That is done unless
+    /// the amount is ordinary and the client is still reading, in which case a new reservation begins.
+    /// </summary>
     private void Evict()
     {
         lock (_gate)

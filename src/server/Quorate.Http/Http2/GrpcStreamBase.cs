@@ -16,19 +16,27 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// <summary>The size of the prefix before each gRPC message in bytes: a compression flag and the length.</summary>
     public const int PrefixLength = 5;
 
-    /// <summary>Requests up to this size in bytes are parsed at once. Larger ones wait for a turn of their caller.</summary>
+    /// <summary>
+    /// A request up to this size in bytes is parsed at once. A larger one waits until the fair scheduler gives its caller a turn.
+    /// </summary>
     public const int SmallRequest = 64 * 1024;
 
-    /// <summary>Responses up to this size in bytes do not ask the budget. The fixed charge of their call covers them.</summary>
+    /// <summary>
+    /// A response up to this size in bytes needs no reservation in the budget. The fixed amount that each call is charged covers
+    /// it.
+    /// </summary>
     public const int SmallResponse = 4096;
 
-    /// <summary>The beginning of an incomplete message; null if there is none. If it is lost, nothing more is received.</summary>
+    /// <summary>
+    /// The received part of an incomplete request message; null if there is none. If the budget evicts it, the rest of the
+    /// request is ignored.
+    /// </summary>
     private CountedBuffer? _part;
 
-    /// <summary>The size of that message including its prefix; 0 until the prefix has arrived.</summary>
+    /// <summary>The size of the incomplete message in bytes, including its prefix; 0 until the prefix has arrived.</summary>
     private long _announced;
 
-    /// <summary>Counts the body that is being sent; null if it needs no count.</summary>
+    /// <summary>The reservation for the response body that is being sent; null if that body needs none.</summary>
     private Reservation? _held;
 
     private bool _isDropped;
@@ -36,14 +44,18 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     public RequestHead Head => head;
 
     /// <summary>
-    /// Whether the call has started. It then releases the memory when it ends, even if the client has cancelled it.
+    /// Whether a handler has started for the call. From then on the handler releases the call's memory when it ends, even if the
+    /// client has cancelled the call. Before that, closing the stream releases it.
     /// </summary>
     public bool IsStarted { get; set; }
 
     /// <summary>The call on this stream; null until it has started, and for requests that are neither gRPC nor JSON.</summary>
     public ClientCall? Call { get; set; }
 
-    /// <summary>Whether the handler counts the responses itself.</summary>
+    /// <summary>
+    /// Whether the client resumes this stream if it breaks, as for a watch. The handler then charges the memory of its responses
+    /// itself (see <c>IResumableWriter</c>).
+    /// </summary>
     public bool IsResumable { get; set; }
 
     /// <summary>Data that the method stores with the call.</summary>
@@ -99,13 +111,16 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// <summary>Ends the response for lack of memory, so that the client knows that it is incomplete.</summary>
     public abstract void BreakOff();
 
-    /// <summary>Allows the client to send this many more bytes, because as many were read.</summary>
+    /// <summary>Reopens the client's flow-control window by this many bytes, usually because as many have been read.</summary>
     public abstract void Refill(int count);
 
     /// <summary>Completes when everything written so far is sent, or when the client has disconnected.</summary>
     public abstract Task WaitUntilSentAsync();
 
-    /// <summary>Counts a body that is in memory as a whole, until the result is disposed. Null if it needs no count.</summary>
+    /// <summary>
+    /// Charges a response body that is in memory as a whole to the budget, until the result is disposed. Returns null if the body
+    /// needs no reservation.
+    /// </summary>
     /// <exception cref="Grpc.Core.RpcException">Memory is short.</exception>
     public Reservation? Hold(IBody body)
     {
@@ -146,7 +161,8 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     /// <summary>Discards the buffered part of an incomplete message, because the request is no longer needed.</summary>
     public void DropPart()
     {
-        // Either this thread sees a part that the reading thread creates at the same time, or that thread sees the flag.
+        // This thread sets the flag and then reads the part. BeginPart sets the part and then reads the flag. Both use a full
+        // fence, so at least one of them sees the other's write and disposes the part.
         Interlocked.Exchange(ref _isDropped, true);
         Volatile.Read(ref _part)?.Dispose();
     }
@@ -199,7 +215,9 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
                 return;
             }
 
-            // The client must be able to finish the message, so only a little of it counts until it is read.
+            // Reopen the window for most of the message as soon as its size is known, or a message larger than the window could
+            // never be completed. Only a small rest is withheld until the handler has read the message, which slows a client that
+            // sends faster than the handler reads.
             int unread = (int)Math.Min(_announced, ReceiveWindows.NarrowWindow / 2);
             Refill(wasAnnounced ? 0 : (int)_announced - unread);
             if (_part!.Length == _announced && _part.Take() is { } frame)
@@ -210,7 +228,7 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
         }
     }
 
-    /// <summary>Appends to the part of a message. Returns false if the request is refused, now or earlier.</summary>
+    /// <summary>Appends a piece to the incomplete message. Returns false if the request is refused, now or earlier.</summary>
     private bool TryKeep(GrpcMethod method, ReadOnlySpan<byte> piece)
     {
         CountedBuffer part = _part ?? BeginPart(method);

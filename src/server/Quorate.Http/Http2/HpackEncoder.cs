@@ -71,7 +71,8 @@ internal sealed class HpackEncoder
             return length;
         }
 
-        // Adding these fields changes the table position of the content type, so add them only after it.
+        // WriteGrpcHead assumes that these two fields come after the content type in the client's table. So they are added to the
+        // table only once the content type is there.
         _hasTail = _usesTable && _hasContentType;
         byte way = _hasTail ? Added : (byte)0;
         block[length++] = way;

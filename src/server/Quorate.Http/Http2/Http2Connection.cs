@@ -255,7 +255,8 @@ internal sealed class Http2Connection
         Http2Frame.RequireLength(payload.Length % Http2Frame.SettingLength == 0);
         lock (_gate)
         {
-            // A frame may repeat this setting thousands of times, and applying it visits every stream.
+            // Apply only the last initial window size. A frame may repeat that setting thousands of times, and applying it visits
+            // every stream.
             uint window = _scheduler.InitialWindow;
             for (; payload.Length > 0; payload = payload[Http2Frame.SettingLength..])
             {
@@ -421,7 +422,7 @@ internal sealed class Http2Connection
             await LingerAsync().ConfigureAwait(false);
         }
 
-        // A client that has closed only its sending side may never read the rest.
+        // Wait only a limited time for the remaining output. A client that has closed only its sending side may never read it.
         Task sent = _sender.WaitUntilSentAsync();
         await sent.WaitAsync(MemoryBudget.StallTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!sent.IsCompleted)

@@ -15,10 +15,14 @@ internal sealed class Http2Server(
 {
     private readonly ConcurrentDictionary<Http2Connection, bool> _connections = [];
 
-    /// <summary>The dictionary's own count takes all of its locks.</summary>
+    /// <summary>
+    /// The number of connections. It is kept separately, because counting the dictionary takes all of its locks.
+    /// </summary>
     private int _count;
 
-    /// <summary>The memory of a stream, or of a call that waits for long, with its handler, in bytes.</summary>
+    /// <summary>
+    /// The estimated memory in bytes of a streaming call, or of a call that waits for long, including its handler.
+    /// </summary>
     public int StreamSize { get; init; } = 16 * 1024;
 
     public RequestDelegate Handler => handler;
@@ -28,8 +32,9 @@ internal sealed class Http2Server(
     public AccountFinder AccountFinder => finder;
 
     /// <summary>
-    /// The bytes by which a new connection sizes its windows and its buffer. A few connections can have large ones. Those of
-    /// hundreds must fit into the budget if all send at once.
+    /// The share of the memory budget, in bytes, from which a new connection derives the sizes of its flow-control windows and
+    /// buffers. It falls with the number of connections. A few connections can thus have large windows, while those of hundreds
+    /// still fit into the budget if all clients send at once.
     /// </summary>
     public long NextShare => finder.Accounts.Budget.Limit / 16 / (Volatile.Read(ref _count) + 1);
 

@@ -8,7 +8,10 @@ namespace Quorate.Http.Http2;
 internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHead head, long sendWindow)
     : GrpcStreamBase(head, connection.Accounts.ChargesOf(head.Token))
 {
-    /// <summary>Created on first use, by the call or by its abort. A compare-and-swap decides whose source counts.</summary>
+    /// <summary>
+    /// Created on first use, either when the call asks for its token or when it is aborted. If both happen at once, a
+    /// compare-and-swap ensures that they use the same source.
+    /// </summary>
     private CancellationTokenSource? _aborted;
 
     public Http2Connection Connection => connection;
@@ -41,7 +44,10 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// </summary>
     public bool IsTorn { get; set; }
 
-    /// <summary>Whether the response has lost its memory before any part of it was sent.</summary>
+    /// <summary>
+    /// Whether the budget has evicted the response before any part of it was sent. Sending it then fails with a shortage of
+    /// memory.
+    /// </summary>
     public bool IsEvicted { get; set; }
 
     /// <summary>Whether the client has sent its whole request.</summary>
@@ -54,8 +60,8 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     public bool IsClosed { get; set; }
 
     /// <summary>
-    /// Whether the server works on the call, and that will end by itself. Streams and plain HTTP requests whose response has
-    /// begun may last for any time.
+    /// Whether the server is working on the call and will finish it without further events, so that a shutdown should wait for
+    /// it. That excludes streams and plain HTTP requests whose response has begun, which may last for any time.
     /// </summary>
     public bool IsInProgress => IsStarted && Pending is null
         && !(Head.GrpcMethod is { } method ? method.IsEndless || (method.IsStream && IsBegun) : IsBegun);

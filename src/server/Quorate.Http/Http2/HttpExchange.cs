@@ -59,7 +59,9 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
     /// <summary>Creates a context without the request's body, which is read elsewhere.</summary>
     public static HttpContext ContextOf(Http2Stream stream) => new HttpExchange(stream, _ => Task.CompletedTask).MakeContext();
 
-    /// <summary>Starts the handler on the thread pool, as for HTTP/1.1. A handler with much work takes turns by itself.</summary>
+    /// <summary>
+    /// Starts the handler on the thread pool, as for HTTP/1.1. A handler with much work must itself move to the fair scheduler.
+    /// </summary>
     public void Start()
     {
         _stream.IsStarted = true;

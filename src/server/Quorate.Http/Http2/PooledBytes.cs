@@ -3,11 +3,15 @@ using System.Buffers;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Arrays for messages. Small ones come from the shared pool; <see cref="OutputBuffer.Return"/> takes all back.
+/// Allocates arrays for messages. Small ones come from the shared pool. Any of them may be passed to
+/// <see cref="OutputBuffer.Return"/>, which ignores the large ones.
 /// </summary>
 internal static class PooledBytes
 {
-    /// <summary>The pool would keep dozens of larger arrays for hours after a burst of large messages.</summary>
+    /// <summary>
+    /// The size in bytes of the largest pooled array. After a burst of large messages, the pool would keep dozens of larger
+    /// arrays for hours.
+    /// </summary>
     public const int MaxPooled = 256 * 1024;
 
     /// <summary>Returns space whose content is undefined.</summary>

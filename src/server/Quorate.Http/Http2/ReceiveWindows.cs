@@ -4,10 +4,10 @@ using Quorate.Fairness;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Flow control for the data that the client sends (RFC 9113 §5.2). The window of a stream opens when its call is admitted or
-/// reads. That of the connection reopens as soon as data arrives, so streams that wait block no others. While many wait, new
-/// streams start with a narrow window, so that the rest of a burst stays with the client. The caller must hold the connection's
-/// lock.
+/// Flow control for the data that the client sends (RFC 9113 §5.2). The window of a stream reopens when its call is admitted or
+/// reads a request. The window of the connection reopens as soon as data arrives, so streams that wait do not block others. While
+/// several calls wait for admission, new streams start with a narrow window, so that the rest of a burst of requests stays in the
+/// client's memory. The caller must hold the connection's lock.
 /// </summary>
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
 internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
@@ -16,7 +16,8 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     public const int StreamWindow = 1 << 20;
 
     /// <summary>
-    /// The initial window while many calls wait. It is not enforced, because data for the wider one may be in flight.
+    /// The initial window in bytes while calls wait for admission. It is announced but not enforced, because the client may
+    /// already have sent data for the wider window.
     /// </summary>
     public const int NarrowWindow = CountedBuffer.SmallSize;
 
@@ -25,7 +26,10 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     private const int UnpacedStreamWindow = 16 << 20;
     private const int UnpacedConnectionWindow = 1 << 30;
 
-    /// <summary>A client that uses half of its window within this time may be limited by it.</summary>
+    /// <summary>
+    /// If a client uses half of the connection's window within this time, the window may be what limits its speed, and is allowed
+    /// to grow.
+    /// </summary>
     private static readonly TimeSpan s_longRoundTrip = TimeSpan.FromMilliseconds(500);
 
     private long _unacknowledged;
@@ -36,8 +40,8 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     private bool _isPaced = true;
 
     /// <summary>
-    /// The window of the whole connection in bytes. A client can send this much before it learns of the narrow window, so it is
-    /// large only while the client needs that.
+    /// The window of the whole connection in bytes. A client can send this much before it learns that streams have got the narrow
+    /// window. So this window grows only while the client uses it up quickly, and shrinks otherwise.
     /// </summary>
     public long ConnectionWindow { get; private set; } = LeastWindow(share);
 
@@ -48,10 +52,14 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     public int EnforcedWindow => Math.Max(_wideWindow, StreamWindow);
 
     /// <summary>
-    /// Gives HAProxy windows that never close. While one of its streams cannot send, it reads nothing from that client, not even
-    /// the window that a response needs. That response then keeps it from reading our WINDOW_UPDATE or PING. So it cannot be
-    /// probed, and must be recognised beforehand. A client that is mistaken for it only has to fit its bursts into the budget.
+    /// Gives HAProxy windows that are so large that they practically never close, because flow control can deadlock with it.
     /// </summary>
+    /// <remarks>
+    /// While one of HAProxy's streams cannot send to this server, HAProxy reads nothing from the client behind it, not even the
+    /// window update that a response needs. The blocked response then keeps it from reading this server's WINDOW_UPDATE or PING.
+    /// So the deadlock cannot be probed or resolved, and HAProxy must be recognised beforehand by its settings. Another client
+    /// that is mistaken for it is merely not slowed down, so its bursts have to fit into the memory budget.
+    /// </remarks>
     /// <param name="settings">The payload of the client's first SETTINGS frame.</param>
     public void AdaptTo(ReadOnlySpan<byte> settings)
     {
@@ -114,14 +122,18 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
         _isNarrow = !_isNarrow;
         writer.WriteSettings([(Http2Setting.InitialWindowSize, (uint)InitialWindow)]);
 
-        // The setting also narrows the open streams (RFC 9113 §6.9.2), so they need what was withheld from them.
+        // The setting also narrows the windows of open streams (RFC 9113 §6.9.2). Send them the updates that were held back as
+        // too small, or their windows might stay closed.
         foreach (Http2Stream stream in streams.Open)
         {
             Refill(stream, 0);
         }
     }
 
-    /// <summary>HAProxy first disables push, and still allows the server to open streams. gRPC's libraries do not.</summary>
+    /// <summary>
+    /// Recognises HAProxy by its first SETTINGS frame, which begins by disabling push and yet allows the server to open streams.
+    /// The gRPC libraries do not send that combination.
+    /// </summary>
     private static bool IsFromHaproxy(ReadOnlySpan<byte> settings)
     {
         bool disablesPushFirst = settings is [0, (byte)Http2Setting.EnablePush, 0, 0, 0, 0, ..];

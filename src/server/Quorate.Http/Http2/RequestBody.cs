@@ -17,7 +17,9 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
     private ReadOnlySequence<byte> _read;
     private long _ahead;
 
-    /// <summary>The window grows by up to this many bytes as it is read, so a long body needs few round trips.</summary>
+    /// <summary>
+    /// The bytes by which the window may still grow. It grows as the body is read, so that a long body needs few round trips.
+    /// </summary>
     private int _growth = 1 << 20;
     private bool _hasEnded;
 

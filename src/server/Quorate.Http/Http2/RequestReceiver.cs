@@ -19,7 +19,10 @@ internal sealed class RequestReceiver(
     /// <summary>The memory of a unary call in bytes, apart from its headers and messages.</summary>
     private const int CallSize = 1024;
 
-    /// <summary>The same for plain HTTP requests. They have tasks, queues and timers.</summary>
+    /// <summary>
+    /// The memory of a plain HTTP request in bytes, apart from its headers and body. It is larger than that of a gRPC call
+    /// because of its tasks, queues and timers.
+    /// </summary>
     private const int ExchangeSize = 8 * 1024;
 
     private readonly HeaderBlockReader _headers = new(connection.Server, connection.Accounts.Own);
@@ -195,7 +198,8 @@ internal sealed class RequestReceiver(
     {
         (RequestHead head, MemoryBudget budget) = (stream.Head, stream.Account.Budget);
 
-        // The budget leaves twice its size for the garbage of calls. A lasting stream makes little, so half of it counts.
+        // The budget assumes that calls cause twice their counted size in garbage. A long-lived stream causes little, so only
+        // half of its size is charged.
         return head.GrpcMethod is { IsStream: true } or { IsEndless: true }
             ? streams.TryCount(stream) && stream.TryCharge((connection.Server.StreamSize / 2) + head.Size, budget.StreamHeadroom)
             : stream.TryCharge((head.GrpcMethod is null ? ExchangeSize : CallSize) + head.Size, budget.CallHeadroom);

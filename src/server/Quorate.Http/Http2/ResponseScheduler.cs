@@ -13,7 +13,10 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams,
     /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
     public const int DefaultWindow = 65_535;
 
-    /// <summary>Room for the headers of frames and TLS records in bytes. Without it, the pooled buffers would double.</summary>
+    /// <summary>
+    /// The bytes that are left free in the output buffer for the headers of frames and TLS records. Without them, the content
+    /// would just exceed a power of two, and the pool would return a buffer of twice the size.
+    /// </summary>
     private const int Overhead = 1024;
 
     /// <summary>The size of the output buffer in bytes at which small responses wait too.</summary>
@@ -94,7 +97,8 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams,
             _ready.Enqueue(stream);
         }
 
-        // While the client reads nothing, the streams that it cancels would otherwise stay in the queue.
+        // Remove closed streams once they make up most of the queue. While the client reads nothing, the queue is not served, and
+        // the streams that it cancels would pile up there.
         for (int left = _ready.Count > 2 * streams.Open.Count ? _ready.Count : 0; left > 0; left--)
         {
             if (_ready.Dequeue() is { IsClosed: false } open)

@@ -193,8 +193,8 @@ internal sealed class ResponseWriter(
             }
         }
 
-        // After INTERNAL_ERROR, clients resume a watch and take the outcome of a write for unknown. They take REFUSED_STREAM
-        // and ENHANCE_YOUR_CALM for refusals.
+        // Use INTERNAL_ERROR, after which clients resume a watch and treat the outcome of a write as unknown. They would take
+        // REFUSED_STREAM or ENHANCE_YOUR_CALM to mean that the request had no effect, which may be false.
         Reject(stream, Http2Error.Internal);
     }
 

@@ -7,7 +7,7 @@ namespace Quorate.Http.Http2;
 /// The open streams of a connection, and the ways in which a stream closes (RFC 9113 §5.1). The caller must hold the connection's
 /// lock.
 /// </summary>
-/// <param name="limit">Null if the listener has none.</param>
+/// <param name="limit">The listener's limit on connections and streams; null if it has none.</param>
 internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit, ClientFootprint? footprint)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];

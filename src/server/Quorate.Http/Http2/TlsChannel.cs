@@ -4,13 +4,15 @@ using Quorate.Http.Listening;
 namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a TLS connection. It bypasses Kestrel's pipes above TLS, which would copy every byte.</summary>
-/// <param name="output">What lies below <paramref name="tls"/>.</param>
+/// <param name="output">The writer to the socket, which receives the encrypted bytes from <paramref name="tls"/>.</param>
 internal sealed class TlsChannel(SslStream tls, DirectOutput output) : IByteChannel
 {
-    /// <summary>More than the headers and tags of the records in one send, in bytes.</summary>
+    /// <summary>An upper bound of the bytes that the headers and authentication tags of TLS records add to one send.</summary>
     private const int RecordOverhead = 512;
 
-    /// <summary>In bytes. This bounds the encrypted copy that waits for a slow client.</summary>
+    /// <summary>
+    /// The most bytes that are encrypted in one send. This bounds the encrypted copy that waits for a slow client.
+    /// </summary>
     private const int MaxSend = (64 * 1024) - RecordOverhead;
 
     public ValueTask<int> ReceiveAsync(Memory<byte> buffer) => tls.ReadAsync(buffer);
@@ -31,6 +33,6 @@ internal sealed class TlsChannel(SslStream tls, DirectOutput output) : IByteChan
         }
     }
 
-    /// <summary>Everything is in the socket already, and Kestrel closes that with the connection.</summary>
+    /// <summary>Does nothing: all data is in the socket already, and Kestrel closes the socket with the connection.</summary>
     public ValueTask EndSendingAsync() => default;
 }

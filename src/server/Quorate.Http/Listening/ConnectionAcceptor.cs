@@ -21,7 +21,9 @@ internal sealed class ConnectionAcceptor
     private readonly Dictionary<SplitSide, Channel<ConnectionContext>> _sides;
     private readonly EndPoint _address;
 
-    /// <summary>Null if Kestrel serves all protocols.</summary>
+    /// <summary>
+    /// The group that takes over the port's HTTP/2 connections from Kestrel; null if Kestrel serves all protocols itself.
+    /// </summary>
     private readonly ConnectionGroup? _group;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,

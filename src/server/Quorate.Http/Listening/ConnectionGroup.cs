@@ -7,15 +7,18 @@ using Quorate.Diagnostics.Supervision;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// The HTTP/2 connections of a port, which Kestrel sees as a single one. Kestrel visits each of its connections every second,
-/// and with thousands that would be most of an idle server's work. The group passes its requests to close and its aborts on. It
-/// is thread-safe.
+/// Presents all HTTP/2 connections of a port to Kestrel as a single connection. Kestrel visits each of its connections every
+/// second, and with thousands of them that would be most of an idle server's work. When Kestrel asks the group to close, or
+/// aborts it, the group does the same to each of its connections. It is thread-safe.
 /// </summary>
 internal sealed class ConnectionGroup(Supervisor supervisor) : DefaultConnectionContext
 {
     private readonly Lock _gate = new();
 
-    /// <summary>The times are in the table itself, so that a sweep touches only the connections that are due.</summary>
+    /// <summary>
+    /// Each connection with its keepalive check and the time at which that is due. The times are stored here, so that a sweep
+    /// need not touch the connections that are not due.
+    /// </summary>
     private readonly Dictionary<DetachableConnection, (long Due, Check Check)> _members = [];
     private readonly TaskCompletionSource _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _isClosing;
@@ -23,7 +26,10 @@ internal sealed class ConnectionGroup(Supervisor supervisor) : DefaultConnection
     /// <summary>Checks a connection, and returns when to do so again. Times are <see cref="Environment.TickCount64"/>.</summary>
     public delegate long Check(long now);
 
-    /// <summary>The middleware that must come first on a port with a group.</summary>
+    /// <summary>
+    /// The connection middleware that recognises a group or a detachable connection and runs it. It must come first on a port
+    /// that has a group.
+    /// </summary>
     public static ConnectionDelegate Unwrap(ConnectionDelegate next) => connection => connection switch
     {
         ConnectionGroup group => group.RunAsync(),

@@ -22,7 +22,10 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     private const long WarningMilliseconds = 60_000;
     private const long CollectionMilliseconds = 5000;
 
-    /// <summary>While the heap is short, the number of connections grows by <see cref="AcceptsInARow"/> in this time.</summary>
+    /// <summary>
+    /// While the heap is short, accepting pauses for up to this many milliseconds after every <see cref="AcceptsInARow"/>
+    /// connections.
+    /// </summary>
     private const long SlowMilliseconds = 1000;
 
     private long _open;
@@ -33,12 +36,17 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
 
     public long Open => Volatile.Read(ref _open);
 
-    /// <summary>The current limit. Each further port of the same kind may exceed it by one.</summary>
+    /// <summary>
+    /// The current limit. If several ports share it, each port after the first may exceed it by one connection, because they wait
+    /// for room independently.
+    /// </summary>
     public long Most => Math.Min(most, memory.Capacity);
 
     public ConnectionMemory Memory => memory;
 
-    /// <summary>Null if no data competes with these connections.</summary>
+    /// <summary>
+    /// Closes connections when the member's data needs their memory; null if these connections are never closed for that reason.
+    /// </summary>
     public ConnectionShedder? Shedder { get; set; }
 
     public static ConnectionLimit ForClients(EtcdLog log)
@@ -48,7 +56,10 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
         return new("client", new ConnectionMemory(new HeapPlan()), most, log);
     }
 
-    /// <summary>Peers and monitoring must get connections while clients are at their limit.</summary>
+    /// <summary>
+    /// Creates a separate limit for a peer or metrics listener, which must still accept connections while clients are at their
+    /// limit.
+    /// </summary>
     public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
         new(kind, new ConnectionMemory(new HeapPlan()) { HasTls = hasTls }, long.MaxValue, log);
 
@@ -89,8 +100,9 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     }
 
     /// <summary>
-    /// No plan counts a proxy's caches, a hosting program, or the first calls of each connection, so the heap can run short
-    /// below the limit. That slows a surge down, but locks nobody out: the heap may only be full of garbage.
+    /// Slows down accepting while the heap is short. That can happen below the connection limit, because the heap plan does not
+    /// count a proxy's caches, a hosting program, or the first calls of each connection. Accepting never stops altogether,
+    /// because the heap may only be full of garbage.
     /// </summary>
     private async Task PaceAsync(CancellationToken cancellation)
     {
@@ -99,10 +111,11 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
             return;
         }
 
-        // Let the new connections take their memory before the next ones are judged by it.
+        // Yield, so that the connections just accepted allocate their memory before the heap is checked.
         await Task.Yield();
 
-        // Connections that close again at once, such as probes, need no pause.
+        // Pause only if the number of open connections has grown since the last check. Connections that close again at once, such
+        // as probes, take no lasting memory.
         long end = Environment.TickCount64 + SlowMilliseconds;
         while (Open > Math.Max(ConnectionMemory.Least, _openAtPause) && ProcessMemory.IsShort)
         {

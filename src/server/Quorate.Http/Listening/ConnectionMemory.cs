@@ -3,16 +3,20 @@ using Quorate.Fairness;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Estimates how many connections fit into memory beside their streams and TLS handshakes. The memory budget cannot do that,
-/// because it lets each connection have a few calls for free. It is thread-safe.
+/// Estimates how many connections fit into memory beside their streams and TLS handshakes. The memory budget cannot limit this,
+/// because it lets each connection make a few calls without charging them. It is thread-safe.
 /// </summary>
-/// <param name="plan">An empty plan, which applies unless the connections join that of a member.</param>
+/// <param name="plan">An empty heap plan. It applies until <c>Join</c> replaces it with the plan of a member.</param>
 internal sealed class ConnectionMemory(HeapPlan plan)
 {
-    /// <summary>This many connections always fit, and streams leave room for as many new ones.</summary>
+    /// <summary>
+    /// This many connections are allowed however short memory is. New streams must also leave room for this many further
+    /// connections.
+    /// </summary>
     public const int Least = 256;
 
-    // In bytes, as measured. Most memory of TLS is OpenSSL's, which is not on the heap.
+    // The measured memory of one connection in bytes: on the heap without TLS, on the heap with TLS, and in total with TLS, most
+    // of which is OpenSSL's and outside the heap. The last two are added during a handshake, and for HTTP/1.1.
     private const long PlainHeap = 8 << 10;
     private const long TlsHeap = 14 << 10;
     private const long TlsTotal = 36 << 10;
@@ -32,10 +36,15 @@ internal sealed class ConnectionMemory(HeapPlan plan)
 
     public long HeapOfOne => HasTls ? TlsHeap : PlainHeap;
 
-    /// <summary>Watchers do not lower it, or one client that leaks them would lock all others out. It is shed instead.</summary>
+    /// <summary>
+    /// The bytes of heap that connections and their streams may take. Watchers do not reduce it, because one client that leaks
+    /// watchers would then lock all others out. The <c>ConnectionShedder</c> closes such a client's connections instead.
+    /// </summary>
     private long Room => _plan.LimitOf(HeapPart.Connections);
 
-    /// <summary>Reports to the plan of a member, and keeps within it from now on.</summary>
+    /// <summary>
+    /// Reports the memory of the connections to a member's heap plan, and takes their limit from that plan from now on.
+    /// </summary>
     /// <param name="open">Returns the number of connections.</param>
     public void Join(HeapPlan plan, Func<long> open)
     {
@@ -45,7 +54,10 @@ internal sealed class ConnectionMemory(HeapPlan plan)
         _plan = plan;
     }
 
-    /// <summary>Counts a stream if it fits. Some always do, so that leaked connections do not stop all new watches.</summary>
+    /// <summary>
+    /// Counts a new stream of this many bytes. Returns false if it does not fit. A minimum of streams is always allowed, so that
+    /// a client that leaks connections cannot prevent all new watches.
+    /// </summary>
     public bool TryAddStream(long bytes, long connections)
     {
         long streams = Interlocked.Add(ref _streams, bytes);
@@ -63,10 +75,16 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     /// <summary>Changes the bytes that OpenSSL holds beyond those of ordinary connections.</summary>
     public void AddNative(long bytes) => Interlocked.Add(ref _native, bytes);
 
-    /// <summary>Handshakes end soon. So they delay new connections, but refuse no stream, which clients would give up.</summary>
+    /// <summary>
+    /// Changes the number of TLS handshakes in progress. Their memory delays new connections. It never causes a stream to be
+    /// refused, because handshakes end soon, whereas a client may give up a refused stream for good.
+    /// </summary>
     public void AddHandshakes(int count) => Interlocked.Add(ref _handshakes, count);
 
-    /// <summary>Counts connections that Kestrel serves, each with the one call or watch that it can have.</summary>
+    /// <summary>
+    /// Changes the number of HTTP/1.1 connections. Each is charged extra for Kestrel's state and for the one call or watch that
+    /// it can have at a time.
+    /// </summary>
     public void AddHttp1(int count, ClientFootprint? footprint = null)
     {
         Interlocked.Add(ref _http1, count);

@@ -7,23 +7,29 @@ using Quorate.Server.Logging;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Closes connections whose memory the data needs. It always takes the largest connection of the host that holds the most, so a
-/// client that leaks goes first. To the client this looks like a restart of the member. It is thread-safe.
+/// Closes client connections when the member's data needs their memory. It always takes the largest connection of the host that
+/// holds the most, so a client that leaks goes first. To the client this looks like a restart of the member. It is thread-safe.
 /// </summary>
 /// <param name="room">Returns <see cref="HeapPlan.ClientRoom"/>.</param>
 internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
 {
-    /// <summary>Each round frees one part in this many more than it must, so that rounds are rare while the data grows.</summary>
+    /// <summary>
+    /// Each round frees more than necessary, by the memory of all connections divided by this number, so that rounds are rare
+    /// while the data grows.
+    /// </summary>
     private const int ExtraDivisor = 32;
 
     private readonly ConcurrentDictionary<ConnectionContext, ClientFootprint> _open = [];
 
-    /// <summary>Closed connections free their memory a little later. No others must be closed for it meanwhile.</summary>
+    /// <summary>
+    /// The connections that were closed but have not freed their memory yet. That memory counts as free, so that no further
+    /// connections are closed for the same shortage.
+    /// </summary>
     private readonly List<ClientFootprint> _closing = [];
     private readonly Lock _round = new();
 
     /// <summary>Gives a new connection its <see cref="ClientFootprint"/> as a feature.</summary>
-    /// <param name="bytes">What it takes without streams.</param>
+    /// <param name="bytes">The memory of the connection without its streams.</param>
     public void Track(ConnectionContext connection, long bytes)
     {
         var footprint = new ClientFootprint();
@@ -64,7 +70,8 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
         List<Candidate> candidates = Rank();
         long held = candidates.Sum(each => each.Bytes);
 
-        // If they hold so little, the cause is something else, such as the watchers of a hosting program.
+        // Always leave the clients most of their guaranteed minimum. If they hold less than that, the shortage has another cause,
+        // such as the watchers of a hosting program.
         long kept = Math.Max(HeapPlan.LeastClientBytes / 8 * 7, held - bytes - (held / ExtraDivisor));
         int count = 0;
         while (held > kept)
@@ -104,7 +111,10 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
 
     private sealed record Candidate(ConnectionContext Connection, long Bytes)
     {
-        /// <summary>What its host still holds once the larger connections are closed.</summary>
+        /// <summary>
+        /// The bytes that this connection and the smaller ones of its host hold together. That is what the host still holds when
+        /// this connection is the next to be closed.
+        /// </summary>
         public long HostBytes { get; set; }
     }
 }

@@ -6,7 +6,8 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// What Kestrel gets in place of a connection that may move to a <see cref="ConnectionGroup"/>. Kestrel then takes it for ended.
+/// The wrapper that Kestrel receives in place of a connection that may move to a <see cref="ConnectionGroup"/>. After the move,
+/// Kestrel regards the wrapper as ended and disposes it, while the actual connection stays open.
 /// </summary>
 internal sealed class DetachableConnection : ConnectionContext, IConnectionLifetimeNotificationFeature
 {
@@ -33,7 +34,9 @@ internal sealed class DetachableConnection : ConnectionContext, IConnectionLifet
 
     public override IDuplexPipe Transport { get => _inner.Transport; set => _inner.Transport = value; }
 
-    /// <summary>Passes the actual connection on. Completes when that has ended or is detached.</summary>
+    /// <summary>
+    /// Passes the actual connection to the next middleware. Completes when that connection has ended or has moved to the group.
+    /// </summary>
     public async Task ServeAsync(ConnectionDelegate next)
     {
         using CancellationTokenRegistration closing = Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>()
@@ -49,7 +52,10 @@ internal sealed class DetachableConnection : ConnectionContext, IConnectionLifet
         }
     }
 
-    /// <summary>Moves the connection to its group, unless the server is stopping. It gets no more heartbeats.</summary>
+    /// <summary>
+    /// Moves the connection to its group, unless the server is stopping. From then on it gets no heartbeats from Kestrel, and the
+    /// group runs the given check instead.
+    /// </summary>
     public void Detach(ConnectionGroup.Check check) => _detaching.SetResult(check);
 
     public void RequestClose() => _closeRequested.Cancel();

@@ -20,8 +20,9 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
     private bool _isBroken;
 
     /// <summary>
-    /// Whether flushes complete at once and send nothing. TLS flushes each record, and so several leave in one system call. The
-    /// writer sends them with <see cref="TrySend"/>, or with a flush after it has cleared this.
+    /// While this is set, flushes complete at once and send nothing. TLS flushes after each record, so this lets several records
+    /// leave in one system call. The writer then sends them with <see cref="TrySend"/>, or with a flush after it has cleared the
+    /// flag.
     /// </summary>
     public bool IsCorked { get; set; }
 
@@ -98,7 +99,9 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
         return UnflushedBytes == 0 || IsCorked ? new(new FlushResult(false, _isBroken)) : SendRestAsync(cancellationToken);
     }
 
-    /// <summary>Kestrel calls it when it stops a connection. A flush that waits then ends with the socket.</summary>
+    /// <summary>
+    /// Does nothing. Kestrel calls it when it stops a connection, and a waiting flush then ends anyway when the socket is closed.
+    /// </summary>
     public override void CancelPendingFlush()
     {
     }
@@ -119,7 +122,7 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException or OperationCanceledException)
         {
-            // After a cancellation it is unknown how much was sent.
+            // The connection cannot continue even after a mere cancellation, because it is unknown how much was sent.
             Break();
         }
 

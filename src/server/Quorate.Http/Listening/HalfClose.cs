@@ -6,9 +6,9 @@ using Quorate.Fairness;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Lets an HTTP/1.1 client receive its response after it has closed its sending side. Kestrel would take that for a disconnect,
-/// and drop the rest. The two look alike, so a call that has not begun to respond, and any stream, is still cancelled, as in
-/// etcd: a client that is gone must not get a lock.
+/// Lets an HTTP/1.1 client receive its response after it has closed its sending side. Kestrel would treat that as a disconnect,
+/// and drop the rest of the response. The server cannot tell the two cases apart, so a call that has not begun to respond, and
+/// any stream, is still cancelled, as in etcd. Otherwise a client that is gone could be granted a lock.
 /// </summary>
 internal sealed class HalfClose
 {
@@ -52,7 +52,9 @@ internal sealed class HalfClose
         return !isPage && http.Features.Get<HalfClose>() is { } state ? state.RunCallAsync(http, next) : next(http);
     }
 
-    /// <summary>Records that a call has its only response, which just remains to be sent.</summary>
+    /// <summary>
+    /// Records that a call has produced its single response, so that a half-close no longer cancels the sending of it.
+    /// </summary>
     public static void KeepResponse(HttpContext http) => http.Features.Get<HalfClose>()?._keepsResponse = true;
 
     private async Task RunCallAsync(HttpContext http, RequestDelegate next)
@@ -79,7 +81,8 @@ internal sealed class HalfClose
             return;
         }
 
-        // The limit also takes the connection for closed.
+        // The connection limit has seen the end of the input too, and has counted the connection as closed. Count it again for as
+        // long as it lingers.
         _countedIn = _connection.Features.Get<ConnectionLimit>();
         _countedIn?.Enter();
         _connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(static state => ((HalfClose)state).Tick(), this);

@@ -10,7 +10,10 @@ internal static class Http2Refusal
     /// <summary>A GOAWAY frame with last stream 0 and the error HTTP_1_1_REQUIRED (RFC 9113 §6.8).</summary>
     private static readonly byte[] s_goAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xd];
 
-    /// <summary>Leaves closing to the client. Otherwise it could see a reset instead of the frame.</summary>
+    /// <summary>
+    /// Sends the GOAWAY frame, and waits briefly for the client to close the connection. If the server closed first, the client
+    /// could see a TCP reset instead of the frame.
+    /// </summary>
     public static async Task SendAsync(ConnectionContext connection)
     {
         using var limit = new CancellationTokenSource(s_linger);

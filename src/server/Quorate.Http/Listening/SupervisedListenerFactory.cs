@@ -5,18 +5,23 @@ using Quorate.Diagnostics.Supervision;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Supervises Kestrel's accept loops. After any exception, such a loop leaves the port open and never accepts a connection again.
-/// Kestrel does not expose its task, so the listener notices that it is no longer asked.
+/// Detects that one of Kestrel's accept loops has died. After any exception, such a loop leaves the port open and never accepts a
+/// connection again. Kestrel does not expose the loop's task, so the listener checks at intervals whether the loop still calls
+/// <c>AcceptAsync</c>.
 /// </summary>
 /// <remarks>
-/// A busy process must not look like that. A loop that is only late waits in the queue of the thread pool, so a check counts only
-/// if that is empty. And what usually ends a loop is a failed allocation, which follows a full collection.
+/// A busy process must not be mistaken for a dead loop. A loop that is merely late waits in the queue of the thread pool, so a
+/// check counts only if that queue is empty. Also, a loop usually dies of a failed allocation, which is preceded by a full
+/// garbage collection. If there was none, many more checks must fail.
 /// </remarks>
 /// <param name="limit">Null if the inner listeners limit their connections themselves.</param>
 internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner, ConnectionLimit? limit, Supervisor supervisor,
     TimeProvider time) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
-    /// <summary>A working loop asks for the next connection within microseconds.</summary>
+    /// <summary>
+    /// The number of checks without a new call of <c>AcceptAsync</c> after which the loop counts as dead. A working loop makes
+    /// that call within microseconds.
+    /// </summary>
     public const int MissedChecks = 3;
 
     public const int MissedChecksWithoutCollection = 30;
@@ -41,7 +46,10 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
         private readonly Func<int> _fullCollections;
         private readonly ITimer _timer;
 
-        /// <summary>The number of checks since the last call returned; far below zero while a call waits.</summary>
+        /// <summary>
+        /// The number of checks since <c>AcceptAsync</c> last returned. It is far below zero while a call of that method is
+        /// waiting.
+        /// </summary>
         private long _missed = long.MinValue;
 
         private volatile int _collectionsAtReturn;
@@ -52,7 +60,8 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
             (_inner, _limit, _supervisor, _fullCollections) = (inner, limit, supervisor, factory.FullCollections);
             var abandoned = new InvalidOperationException($"{inner.EndPoint} no longer accepts connections");
 
-            // The callbacks of a periodic timer would pile up in a busy pool, and then run together.
+            // Use a one-shot timer that each check restarts. The callbacks of a periodic timer would pile up in a busy thread
+            // pool, and then count as several missed checks at once.
             _timer = time.CreateTimer(Check, null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             _timer.Change(time.Coalesce(CheckInterval), Timeout.InfiniteTimeSpan);
 

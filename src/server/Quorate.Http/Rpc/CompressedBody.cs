@@ -11,7 +11,10 @@ namespace Quorate.Http.Rpc;
 /// </summary>
 internal sealed class CompressedBody : IBody, IDisposable
 {
-    /// <summary>The number of bytes that are compressed in one step. A message that needs one step takes no turn.</summary>
+    /// <summary>
+    /// The number of bytes that are compressed in one step. A message that needs only one step is compressed at once, without
+    /// waiting for a turn of the scheduler.
+    /// </summary>
     private const int StepSize = 4096;
 
     /// <summary>The memory of a compressor in bytes, with its window and its tables.</summary>
@@ -31,7 +34,10 @@ internal sealed class CompressedBody : IBody, IDisposable
 
     public long Size => MessagePrefix.Length + _bytes.Length;
 
-    /// <summary>Compresses a message with its prefix. If memory is short, returns null, and the message starts again.</summary>
+    /// <summary>
+    /// Compresses a message that includes its prefix. If memory is short, it returns null and leaves the message at its first
+    /// byte, so that the caller can send it uncompressed.
+    /// </summary>
     public static async Task<CompressedBody?> TryCreateAsync(IBody message, GrpcCall call)
     {
         Job? job = message.Size > StepSize ? call.Account.StartJob() : null;

@@ -32,11 +32,12 @@ internal sealed class GrpcCall : ClientCall
 
     public GrpcStreamBase Stream { get; }
 
-    /// <summary>What the handler has reserved for the response. It is disposed when the call ends.</summary>
+    /// <summary>The memory that the handler has reserved for the response. It is disposed when the call ends.</summary>
     public IDisposable? ResponseMemory { get; set; }
 
     /// <summary>
-    /// What is sent in place of the message that a unary handler returns: an encoded message, or the rest of one.
+    /// An already encoded response, or the rest of one. If it is set, it is sent in place of the message that the unary handler
+    /// returns.
     /// </summary>
     public IBody? EncodedResponse { get; set; }
 
@@ -68,7 +69,10 @@ internal sealed class GrpcCall : ClientCall
     /// <summary>Sends a small successful response if the buffers have room for it now. Otherwise returns false.</summary>
     public bool TryRespond(ReadOnlySpan<byte> frame) => !_head.IsCompressed && Stream.TryRespond(frame);
 
-    /// <summary>Sends a successful response at the client's pace. An <see cref="ArrayBody"/> counts in the budget.</summary>
+    /// <summary>
+    /// Sends a successful response at the client's pace. A large <see cref="ArrayBody"/> is charged to the memory budget until it
+    /// is sent.
+    /// </summary>
     public Task RespondAsync(IBody frame) => SendAsync(frame, isLast: true, CancellationToken);
 
     /// <summary>Sends a message of a stream if the buffers have room for it now. Otherwise returns false.</summary>
@@ -78,7 +82,10 @@ internal sealed class GrpcCall : ClientCall
     public Task SendAsync(IBody frame, CancellationToken cancellation) =>
         SendAsync(frame, isLast: false, cancellation.CanBeCanceled ? cancellation : CancellationToken);
 
-    /// <summary>Likewise, for a handler that encodes its messages itself and so bypasses the writer that records them.</summary>
+    /// <summary>
+    /// Reports a message to the observer, and sends it at the client's pace. It is for handlers that encode their messages
+    /// themselves, and so bypass the stream writer that normally reports them.
+    /// </summary>
     public Task RecordAndSendAsync(IBody frame)
     {
         _observer.Sent(this, frame.Size - MessagePrefix.Length);

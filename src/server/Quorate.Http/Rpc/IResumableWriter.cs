@@ -6,7 +6,10 @@ namespace Quorate.Http.Rpc;
 /// </summary>
 internal interface IResumableWriter
 {
-    /// <summary>From now on the writer does not ask the memory budget, and a shortage ends the stream only resumably.</summary>
+    /// <summary>
+    /// Declares the stream resumable. From now on the writer does not charge responses to the memory budget, and a shortage ends
+    /// the stream only with an error after which the client resumes it.
+    /// </summary>
     void MakeResumable();
 
     /// <summary>Ends the stream at once, even in the middle of a response. Any thread may call it.</summary>

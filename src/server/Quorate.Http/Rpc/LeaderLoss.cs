@@ -8,7 +8,10 @@ namespace Quorate.Http.Rpc;
 /// </summary>
 internal sealed class LeaderLoss(Func<Task<bool>> hasLeader, TimeSpan interval, TimeProvider time, Supervisor supervisor)
 {
-    /// <summary>The number of consecutive checks without a leader that count as a loss. An election alone is none.</summary>
+    /// <summary>
+    /// The number of consecutive checks without a leader after which the streams are told. One check is not enough, because an
+    /// ordinary election should not end them.
+    /// </summary>
     private const int Checks = 3;
 
     private readonly Lock _lock = new();
@@ -67,7 +70,10 @@ internal sealed class LeaderLoss(Func<Task<bool>> hasLeader, TimeSpan interval, 
         }
     }
 
-    /// <summary>The default value is for a stream that requires no leader.</summary>
+    /// <summary>
+    /// A stream's registration, whose token is cancelled when the leader is lost. The default value is for a stream that requires
+    /// no leader.
+    /// </summary>
     public readonly struct Subscription(LeaderLoss? owner, CancellationToken lost) : IDisposable
     {
         public CancellationToken Lost => lost;

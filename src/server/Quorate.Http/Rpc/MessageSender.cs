@@ -9,7 +9,7 @@ internal static class MessageSender
     /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
     private const int SmallSize = 2048;
 
-    /// <summary>Responses above this size in bytes are encoded in a turn of the caller.</summary>
+    /// <summary>A response above this size in bytes is encoded only when the fair scheduler gives its caller a turn.</summary>
     private const int LargeSize = 64 * 1024;
 
     public static Task SendAsync(GrpcCall call, IMessage message, CallObserver observer)
@@ -24,7 +24,10 @@ internal static class MessageSender
         return size <= LargeSize ? call.RespondAsync(Encode(message, size)) : EncodeInTurnAsync(call, message, size).Unwrap();
     }
 
-    /// <summary>Returns the task of sending, so that the message is garbage while its bytes wait for the client.</summary>
+    /// <summary>
+    /// Encodes a large message in a turn of the caller, and returns the task that sends it without awaiting it. So nothing refers
+    /// to the message object any more, and it can be collected while its bytes wait for the client.
+    /// </summary>
     private static async Task<Task> EncodeInTurnAsync(GrpcCall call, IMessage message, int size)
     {
         await call.Job.TurnAsync();

@@ -47,6 +47,9 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
         }
     }
 
-    /// <summary>A handler reports its errors to the client. This notices if even that fails.</summary>
+    /// <summary>
+    /// Passes a handler's task to the supervisor. A handler reports its errors to the client itself, so the task fails only if
+    /// even that goes wrong.
+    /// </summary>
     protected static void Observe(GrpcCall call, Task handling) => call.Account.Supervisor.Observe("call", handling);
 }

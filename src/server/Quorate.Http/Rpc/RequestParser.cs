@@ -16,7 +16,10 @@ namespace Quorate.Http.Rpc;
 internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver observer, string errorPrefix)
     where T : class
 {
-    /// <summary>A transaction with more comparisons and operations counts as large, whatever its size.</summary>
+    /// <summary>
+    /// A transaction with more comparisons and operations than this is parsed in a turn of the scheduler, however few bytes it
+    /// has.
+    /// </summary>
     private const int FewParts = 512;
 
     /// <summary>Estimates the memory in bytes that a message with its prefix takes once it is parsed.</summary>
@@ -29,7 +32,8 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
             return (CallMemory.RequestCopies * size) + (size < MessageCompression.StepSize ? 0 : MessageCompression.StateSize);
         }
 
-        // Counting the parts of a large message would need a turn.
+        // Count the comparisons and operations only for a small message. For a large one, even counting is too much work outside
+        // a turn of the scheduler.
         long parts = message.Length <= GrpcStreamBase.SmallRequest ? PartsOf(message) : 0;
         return ((long)CallMemory.RequestCopies * message.Length) + (parts * TxnParts.ParsedSize);
     }

@@ -7,7 +7,9 @@ namespace Quorate.Http.Rpc;
 /// Serves streams that get one response per request, in order. It reads ahead, so that the requests of a stream wait for the
 /// cluster together. It is thread-safe.
 /// </summary>
-/// <param name="window">The number of requests in progress, which the streams that read ahead share equally.</param>
+/// <param name="window">
+/// The total number of requests that may be in progress. The streams that read ahead share it equally.
+/// </param>
 internal sealed class RequestPipeline(int window = 4096)
 {
     /// <summary>The approximate memory of a request in progress, in bytes.</summary>
@@ -30,7 +32,10 @@ internal sealed class RequestPipeline(int window = 4096)
     /// Reads, checks and starts the next request, and returns the task of its response; null after the last one. Calls do not
     /// overlap.
     /// </param>
-    /// <param name="update">Corrects a response that has waited behind others for the given whole seconds, at least one.</param>
+    /// <param name="update">
+    /// Corrects a response that was ready but had to wait behind others. It gets the wait in whole seconds, and is called only if
+    /// that is at least one.
+    /// </param>
     public async Task RunAsync<T>(Func<CancellationToken, Task<Task<T>?>> startNext, Func<T, long, Task<T>> update,
         IServerStreamWriter<T> responses, CallMemory memory, CancellationToken cancellation)
     {
@@ -90,7 +95,8 @@ internal sealed class RequestPipeline(int window = 4096)
                 await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (ahead > 0)
                 {
-                    // Requests arrive and finish in groups. Let the rest of the group follow, so that one write has all of it.
+                    // Requests tend to arrive and finish in groups. Yield, so that the rest of the group can finish too, and all
+                    // their responses go out in one write.
                     await Task.Yield();
                 }
             }

@@ -68,7 +68,10 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
         changed?.SetResult();
     }
 
-    /// <remarks>An async method could report the end only by throwing, which costs more than all else about it.</remarks>
+    /// <remarks>
+    /// This is not an async method, because that could report an error at the end of the stream only by throwing it. A throw
+    /// costs more than everything else that ending a stream takes.
+    /// </remarks>
     public Task<bool> MoveNext(CancellationToken cancellationToken)
     {
         if (cancellationToken.IsCancellationRequested)
@@ -107,7 +110,7 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
         call.Stream.Refill(unread);
         if (parser.TryParse(frame, call, out int size) is not { } request)
         {
-            // The call's own job may be in use for a response.
+            // Parse in a new job, because the call's own job may be in use for a response.
             (request, size) = await parser.ParseAsync(frame, call, call.Account.StartJob()).ConfigureAwait(false);
         }
 

@@ -9,14 +9,20 @@ namespace Quorate.Http.Rpc;
 /// </summary>
 /// <param name="sizeOf">Returns the size of an encoded response in bytes.</param>
 /// <param name="write">Encodes a response into memory of that size.</param>
-/// <remarks>A response that is an <see cref="IBody"/>, with its prefix, waits for the client without a copy.</remarks>
+/// <remarks>
+/// A large response that implements <see cref="IBody"/>, including its prefix, is encoded piece by piece as the client reads it,
+/// so no copy of it waits in memory.
+/// </remarks>
 internal sealed class StreamMethod<TRequest, TResponse>(string path, MessageReader<TRequest> reader,
     DuplexStreamingServerMethod<TRequest, TResponse> handler, Func<TResponse, int> sizeOf, Action<TResponse, Memory<byte>> write,
     CallObserver observer) : ObservedGrpcMethod(path, observer)
     where TRequest : class
     where TResponse : class
 {
-    /// <summary>Up to this size in bytes, a response that is a body is copied to the output at once if there is room.</summary>
+    /// <summary>
+    /// A response that implements <c>IBody</c> is still encoded as a whole if it has at most this many bytes, and is written at
+    /// once if the output has room.
+    /// </summary>
     private const int SmallBody = 32 * 1024;
 
     private readonly RequestParser<TRequest> _parser = new(reader, observer, "failed to unmarshal the received message");

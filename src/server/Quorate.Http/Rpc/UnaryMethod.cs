@@ -7,7 +7,7 @@ namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// A method with one request and one response. Its handler starts on the thread that reads the connection, so a cheap call never
-/// queues. A handler with much work must take turns for it.
+/// waits in a queue. A handler with much work must do it in turns of the fair scheduler.
 /// </summary>
 internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TRequest> reader, CallObserver observer)
     : ObservedGrpcMethod(path, observer)

@@ -40,7 +40,8 @@ internal sealed class CallerAddressRule
             return Match(names, listed) ? null : await GetForwardErrorAsync(names, caller, cancellation).ConfigureAwait(false);
         }
 
-        // Neither waits for the other: where no name server runs, the query takes its whole timeout.
+        // Run the DNS query and the system's resolver concurrently, and accept the first match. Where no name server runs, the
+        // query takes its whole timeout, and must not delay the resolver's answer.
         using var decided = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Task<IReadOnlyList<string>> records = QueryNames(caller, decided.Token);
         Task<string?> resolver = GetResolverErrorAsync(names, caller, decided.Token);
@@ -52,7 +53,10 @@ internal sealed class CallerAddressRule
         return error;
     }
 
-    /// <summary>Unlike in a server's certificate, a wildcard stands for any number of labels here.</summary>
+    /// <summary>
+    /// Whether one of the certificate's names matches one of the names that were found for the address. Unlike in a server's
+    /// certificate, a wildcard stands for any number of labels here.
+    /// </summary>
     private static bool Match(IReadOnlyList<string> names, IReadOnlyList<string> reverseNames) =>
         reverseNames.Select(found => found.TrimEnd('.')).Any(found => names.Any(name => name is ['*', '.', ..]
             ? found.EndsWith(name[1..], StringComparison.OrdinalIgnoreCase)
@@ -79,7 +83,7 @@ internal sealed class CallerAddressRule
     private async Task<string?> GetForwardErrorAsync(
         IReadOnlyList<string> names, IPAddress caller, CancellationToken cancellation)
     {
-        // .NET would resolve an empty name to the addresses of this host.
+        // Skip wildcards and empty names below. .NET would resolve an empty name to the addresses of this host.
         string trouble = "";
         foreach (string name in names.Where(name => name is not ("" or ['*', '.', ..])))
         {

@@ -6,9 +6,9 @@ using Quorate.Transport.Tls;
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// Makes OpenSSL tell a refused client why. On Linux, .NET 10 verifies a certificate only after the handshake, when no alert can
-/// be sent any more. So this has OpenSSL ask for the verdict during the handshake. Where it cannot be installed, .NET's callback
-/// reaches the same verdict afterwards.
+/// Makes OpenSSL send a TLS alert that tells a client why its certificate is refused. On Linux, .NET 10 verifies a certificate
+/// only after the handshake, when no alert can be sent any more. So this class installs a callback through which OpenSSL has the
+/// certificate verified during the handshake. Where that is not possible, .NET's own callback makes the same decision afterwards.
 /// </summary>
 internal static unsafe class HandshakeAlerts
 {
@@ -48,8 +48,9 @@ internal static unsafe class HandshakeAlerts
     }
 
     /// <summary>
-    /// The first connections of a shared context may already have promised a TLS 1.2 ticket. But by the time that a client has
-    /// one, the context ignores tickets.
+    /// Turns off session tickets and the session cache. The first connections of a shared OpenSSL context may already have
+    /// promised their clients a TLS 1.2 ticket. That is harmless: by the time a client has the ticket, the context is set to
+    /// ignore tickets.
     /// </summary>
     private static void ForbidResumption(nint connection)
     {
@@ -64,7 +65,7 @@ internal static unsafe class HandshakeAlerts
     [UnmanagedCallersOnly]
     private static int Verify(nint store, nint argument)
     {
-        // There is no attempt if a client renegotiates, which Go refuses too.
+        // The current attempt is null if a client renegotiates on an established connection. That is refused, as it is by Go.
         TlsAttempt? attempt = TlsAttempt.Current.Value;
         List<X509Certificate2> sent = [];
         try

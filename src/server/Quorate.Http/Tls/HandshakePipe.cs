@@ -3,8 +3,8 @@ using System.IO.Pipelines;
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// The connection below TLS. Its reads are the only moments between the client's hello and the client's certificate at which
-/// <see cref="HandshakeAlerts"/> can be installed.
+/// Wraps the connection below TLS in order to install <see cref="HandshakeAlerts"/>. That must happen after the client's hello
+/// and before its certificate, and the reads from this pipe are the only moments in between at which this code runs.
 /// </summary>
 internal sealed class HandshakePipe(IDuplexPipe connection, TlsAttempt attempt) : PipeReader, IDuplexPipe
 {

@@ -15,7 +15,7 @@ internal sealed class RepeatedRejections(TimeProvider time)
     /// <summary>Counts a rejection, and returns whether this minute has had enough lines about its caller and reason.</summary>
     public bool IsRepeated(TlsAttempt attempt)
     {
-        // A reason can contain the current time.
+        // Compare only the letters of the reason, because it can contain the current time.
         (IPAddress?, string?, string) key = ((attempt.Caller as IPEndPoint)?.Address, attempt.Certificate?.Description,
             string.Concat(attempt.Reason.Where(char.IsLetter)));
         lock (_lock)

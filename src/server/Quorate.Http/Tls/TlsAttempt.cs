@@ -75,7 +75,10 @@ internal sealed class TlsAttempt
     /// <summary>Whether the caller closed the connection before the end of the handshake, without being refused.</summary>
     public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
 
-    /// <summary>Records how many bytes more than for an ordinary connection OpenSSL holds from now on.</summary>
+    /// <summary>
+    /// Updates this connection's share in the memory estimate: the bytes that OpenSSL holds for it beyond those of an ordinary
+    /// connection, and whether it is in a handshake.
+    /// </summary>
     public void CountNative(long bytes, int handshakes = 0)
     {
         Memory?.AddNative(bytes - _native);

@@ -6,15 +6,19 @@ using Quorate.Transport.Tls;
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// The certificates with which callers use one port of a member that has a cluster secret. TLS checks a certificate only in the
-/// handshake, and connections last for months. So this is the way to know who depends on a CA, and to enforce its retirement.
+/// Records the certificates with which callers are connected to one port of a member that has a cluster secret. TLS checks a
+/// certificate only in the handshake, and connections can last for months. This record shows who still depends on a CA, and
+/// allows those connections to be closed when the CA is retired.
 /// </summary>
 /// <param name="memory">How long a caller is remembered after its last connection from an address has closed.</param>
 internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
 {
     private const int MaxRemembered = 1024;
 
-    /// <summary>Bridges the runs of a daily job.</summary>
+    /// <summary>
+    /// How long a caller with an expiring certificate is remembered after it has disconnected. It is more than a day, so that a
+    /// daily job stays listed between its runs.
+    /// </summary>
     private static readonly TimeSpan s_expiryMemory = TimeSpan.FromHours(25);
 
     private readonly Lock _lock = new();
@@ -42,8 +46,8 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
     }
 
     /// <summary>
-    /// Registers a connection that this member has opened to a peer without the secret. Such connections alone would keep that
-    /// peer in the cluster after its CA was retired.
+    /// Registers a connection that this member has opened to a peer that does not hold the cluster secret. If such connections
+    /// were not closed too, they would keep that peer in the cluster after its CA was retired.
     /// </summary>
     public IDisposable? AddDialed(IReadOnlyList<X509Certificate2> sent, Stream connection) => Identity.IsOfHolder(sent[0]) ? null
         : Add(Caller.Of(sent[0], null) with { IsDialed = true }, [.. sent.Select(each => each.RawData)], connection.Dispose);
@@ -63,7 +67,10 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
         }
     }
 
-    /// <summary>Remembers a refused caller if its certificate was valid until it expired. Others can claim any name.</summary>
+    /// <summary>
+    /// Remembers a refused caller, so that it can be listed as expired. This is done only if its certificate was valid until it
+    /// expired, because an untrusted certificate can claim any name.
+    /// </summary>
     public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, TrustAnchors anchors)
     {
         DateTime end = sent[0].NotAfter.ToUniversalTime();
@@ -81,13 +88,15 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
     {
         lock (_lock)
         {
-            // A program with renewed credentials may have connected before its predecessor left.
+            // Forget a caller if the same owner is now connected from the same address with a renewed certificate. Add cannot do
+            // that alone, because the new connection may have been opened before the old one closed.
             ILookup<bool, Caller> byIsExpiring = _open.Select(each => each.Caller).ToLookup(IsExpiring);
             HashSet<(string, IPAddress?)> renewed = _expiring.Count == 0 ? []
                 : [.. byIsExpiring[false].Where(each => each.IsListed).Select(each => (each.Owner, each.Address))];
             foreach ((string key, (Caller caller, long timestamp)) in _expiring)
             {
-                // A certificate for an hour is not worth a day of warnings.
+                // A short-lived certificate is remembered only as long as its own warning period, or the usual time if that is
+                // longer. One that is valid for an hour is not worth a day of warnings.
                 TimeSpan age = time.GetElapsedTime(timestamp);
                 if (age > s_expiryMemory || (age > memory && age > caller.Expiry.End - caller.Expiry.Warning)
                     || renewed.Contains((caller.Owner, caller.Address)))
@@ -100,7 +109,10 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
         }
     }
 
-    /// <summary>Closes the connections that these CAs would have refused. A certificate that has expired since stays.</summary>
+    /// <summary>
+    /// Closes the connections whose certificates these CAs would not have accepted. Each certificate is checked as of the time of
+    /// its handshake, so a connection is not closed merely because its certificate has expired since.
+    /// </summary>
     /// <returns>Their callers.</returns>
     public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
     {

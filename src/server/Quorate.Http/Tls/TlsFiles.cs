@@ -57,10 +57,15 @@ public sealed class TlsFiles
     /// <summary>Whether clients must present a certificate.</summary>
     public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
 
-    /// <summary>With a cluster secret, the member's certificate and CAs. The paths then only name the secret.</summary>
+    /// <summary>
+    /// The certificate and the CAs that the member derives from a cluster secret; null without one. If it is set, the paths of
+    /// this configuration only name the secret.
+    /// </summary>
     internal RenewingCertificate? Issued { get; init; }
 
-    /// <summary>Set together with <see cref="Issued"/>.</summary>
+    /// <summary>
+    /// The record of the connected callers and their certificates. It is set exactly if <see cref="Issued"/> is.
+    /// </summary>
     internal TlsConnections? Callers { get; init; }
 
     /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>

@@ -33,12 +33,16 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     public bool RefusesHttp2 { get; init; }
 
     /// <summary>
-    /// Whether clients with certificates may share an OpenSSL context. .NET has one for each server certificate in the process,
-    /// and <see cref="HandshakeAlerts"/> changes it. So no other listener may resume sessions with the same certificate.
+    /// Whether connections with client certificates may share an OpenSSL context. .NET keeps one shared context for each server
+    /// certificate in the process, and <see cref="HandshakeAlerts"/> turns session resumption off in it. So this may be set only
+    /// if no other listener needs to resume sessions with the same certificate.
     /// </summary>
     public bool SharesContext { get; init; }
 
-    /// <summary>In bytes. In these cases .NET may give each connection an OpenSSL context of its own.</summary>
+    /// <summary>
+    /// The memory in bytes of a connection's own OpenSSL context, or 0 if it has none. .NET may create one for each connection if
+    /// client certificates are required or cipher suites are configured.
+    /// </summary>
     private int ContextSize => tls.DemandsCertificate || _suites.Count > 0 ? 20 << 10 : 0;
 
     public void Guard(ListenOptions endpoint)
@@ -90,7 +94,8 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             await transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
         }
 
-        // A TLS 1.3 client is already sending its request. If that met a closed socket, it would report a reset, not the alert.
+        // Read and discard input for a moment before closing. A TLS 1.3 client is already sending its request, and if that
+        // arrived at a closed socket, the client would report a TCP reset instead of the alert.
         if (attempt.Failure is { } failure && (attempt.IsChecked || OpenSslReason.Of(failure) == OpenSslReason.NoPeerCertificate))
         {
             using var limit = new CancellationTokenSource(s_lingerTime);
@@ -112,9 +117,9 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             CertificateRevocationCheckMode = X509RevocationMode.NoCheck,
             CertificateChainPolicy = tls.DemandsCertificate ? tls.Trust.CreatePolicy() : null,
 
-            // Do not resume sessions with client certificates: a resumed session lacks the intermediate certificates, which are
-            // needed to verify the client again. But only with this setting does .NET share an OpenSSL context, so
-            // HandshakeAlerts turns resumption off where it can.
+            // Sessions with client certificates must not be resumed: a resumed session lacks the intermediate certificates, which
+            // are needed to verify the client again. However, .NET shares an OpenSSL context between connections only if this
+            // option is true. So it is set where HandshakeAlerts can turn resumption off in OpenSSL itself.
             AllowTlsResume = !tls.DemandsCertificate || (SharesContext && OpenSslConnection.IsAvailable),
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
                 IsAccepted(attempt, certificate is X509Certificate2 leaf ? CertificateTrust.Sent(leaf, chain!) : [], chain),
@@ -143,7 +148,8 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
             return attempt.Refusal is null;
         }
 
-        // .NET asks again about the certificate that OpenSSL has just asked about.
+        // This method is called twice for the same certificate, first by OpenSSL during the handshake and then by .NET. Skip the
+        // second verification.
         if (attempt.Accepted is { } accepted && certificate.RawDataMemory.Span.SequenceEqual(accepted))
         {
             return true;
@@ -193,8 +199,9 @@ internal sealed class TlsGate(TlsFiles tls, string side, bool checksAddress, Etc
     }
 
     /// <summary>
-    /// Drains a connection once its CA is retired, so that a caller with new credentials reconnects without a failed call. The
-    /// streams are then cut, except between members with the secret, which would lose the proposals in flight.
+    /// Serves a connection until the CA of its certificate is retired. The connection is then asked to close gracefully, so that
+    /// a caller with new credentials reconnects without a failed call. If it is still open after that period, it is aborted.
+    /// Connections between members that hold the cluster secret are not aborted, because the proposals in flight would be lost.
     /// </summary>
     private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, TlsConnections.Caller caller,
         byte[][] chain)

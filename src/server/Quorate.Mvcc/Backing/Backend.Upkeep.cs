@@ -13,7 +13,10 @@ public sealed partial class Backend
     /// <summary>Whether a stored index is being written, so that <see cref="ContinueStoringIndex"/> has work to do.</summary>
     public bool IsStoringIndex => _indexFiles is { IsWriting: true };
 
-    /// <summary>Takes the pages that the last commit has freed out of <see cref="SizeInUse"/>, unless they are read.</summary>
+    /// <summary>
+    /// Releases the pages that the last commit has freed, so that they no longer count in <see cref="SizeInUse"/>. Pages that a
+    /// reader still uses are not released.
+    /// </summary>
     internal void ReleasePages()
     {
         lock (_commitLock)
@@ -32,7 +35,8 @@ public sealed partial class Backend
         {
             _database.Recheck();
 
-            // Otherwise what a compaction has freed would count as used until the next write, which an alarm may prevent.
+            // Release freed pages here too. Otherwise the space that a compaction has freed would count as used until the next
+            // write, and a space alarm may prevent that write.
             _database.ReleasePages();
             if (_files.FileExists(Path))
             {
@@ -177,7 +181,10 @@ public sealed partial class Backend
     internal void BeginStoringIndex(long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf) =>
         _indexFiles?.Begin(revision, index, leaseOf);
 
-    /// <summary>Returns the stored index that was loaded, once. Null if the index must be built from all rows.</summary>
+    /// <summary>
+    /// Hands over the stored index that was loaded when the database was opened. Returns null if the index must be built from all
+    /// rows, and at every later call.
+    /// </summary>
     internal StoredIndex? DetachStoredIndex() => _indexFiles?.DetachStored();
 
     /// <summary>Counts a row that the start had to read in addition to the stored index.</summary>

@@ -13,9 +13,16 @@ namespace Quorate.Mvcc.Backing;
 /// log entry that the batch contains (spec 05 §5.1, §12.1). So after a crash, the member knows which entries to apply again.
 /// </summary>
 /// <remarks>
+/// <para>
+/// The log index is written in the same transaction as the changes, and a batch is closed only between two log entries. The file
+/// therefore always has the effects of exactly the entries up to its index. If the two were committed separately, a restart would
+/// skip an entry or apply one twice, and this member's revisions would differ from the others'.
+/// </para>
+/// <para>
 /// The applier thread makes changes, and the committer thread commits them. Readers run on any thread and never block. They all
 /// use the current <see cref="BackendView"/>. It is replaced under <c>_viewLock</c> and read without a lock: a reader that
 /// acquires a view which was just replaced tries again.
+/// </para>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Backend : IDisposable
@@ -45,7 +52,8 @@ public sealed partial class Backend : IDisposable
         _options = options;
         _indexFiles = indexFiles;
 
-        // On a full disk, a member may have no space for a commit until it has opened its log.
+        // Create the buckets and commit. On a nearly full disk, skip that if the buckets exist, because the member may have no
+        // space for a commit until it has opened its log.
         if (!ReservingFileSystem.IsLow(files) || !HasAllBuckets(database))
         {
             using BoltWriteTransaction transaction = database.BeginWrite();
@@ -69,8 +77,9 @@ public sealed partial class Backend : IDisposable
     public long Size => _database.Size;
 
     /// <summary>
-    /// The bytes that count towards the quota: those of the data. All other pages are free, also if they are not found yet or a
-    /// reader still keeps them. So that such pages cannot fill the disk, at least half of the file counts.
+    /// The bytes that count towards the quota. These are the pages that hold data. Other pages count as free, even if the search
+    /// for free pages has not found them yet or a reader still uses them. At least half of the file counts, though, so that such
+    /// pages cannot fill the disk.
     /// </summary>
     public long QuotaSize => Math.Max(_database.DataSize, Size / 2);
 
@@ -86,7 +95,10 @@ public sealed partial class Backend : IDisposable
 
     public ulong ConsistentTerm => Volatile.Read(ref _term);
 
-    /// <summary>The number of changes to commit. A finished stored index counts as one, because a commit must name it.</summary>
+    /// <summary>
+    /// The number of changes to commit. A newly written stored index counts as one, because it becomes valid only when a commit
+    /// records its id.
+    /// </summary>
     public int PendingOperations => _current.Operations + (_indexFiles is { IsReady: true } ? 1 : 0);
 
     /// <summary>The size of the rows to commit, in bytes.</summary>
@@ -132,7 +144,8 @@ public sealed partial class Backend : IDisposable
         BoltDatabase? database = null;
         try
         {
-            // With a stored index, the free pages are found only later, and the file grows until then.
+            // With a stored index, the start does not search for free pages. Until the later search has found them, commits make
+            // the file grow. So ignore the stored index if the disk is nearly full.
             bool mayGrow = stored is not null && files is not ReservingFileSystem { Space.IsNearlyFull: true };
             database = BoltDatabase.Open(files, path, options with { HasStoredIndex = mayGrow ? stored!.TryOpen : null });
             stored?.DeleteOthers();
@@ -257,8 +270,9 @@ public sealed partial class Backend : IDisposable
         batch.IsFrozen = true;
         lock (_viewLock)
         {
-            // Change both under one lock, because the committer may reopen the file at any time and then publishes both. The
-            // committed state is the same, but each view needs a read transaction of its own.
+            // Set the current and the frozen batch under one lock. The committer may reopen the file at any time, and then builds
+            // a view from these two fields. The committed state has not changed, but each view needs a read transaction of its
+            // own.
             _current = new Batch();
             Publish(new BackendView(_database.BeginRead(), batch, _current));
             Volatile.Write(ref _frozen, batch);

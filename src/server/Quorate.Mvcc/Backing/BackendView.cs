@@ -50,7 +50,10 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     /// <summary>Returns a finder that speeds up reading many rows; null if the database has no rows.</summary>
     public BoltFinder? Finder() => _rows is null ? null : new BoltFinder(_rows);
 
-    /// <summary>The same for scattered rows. It finds only committed ones.</summary>
+    /// <summary>
+    /// Returns a finder that speeds up reading many rows that are scattered over the file; null if the database has no rows. It
+    /// finds only committed rows.
+    /// </summary>
     public StagedFinder? StagedFinder() => _rows is null ? null : new StagedFinder(committed, _rows);
 
     /// <summary>Finds the row of a revision. Returns false if a compaction has removed it.</summary>

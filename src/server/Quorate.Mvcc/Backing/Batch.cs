@@ -11,15 +11,18 @@ namespace Quorate.Mvcc.Backing;
 /// </summary>
 internal sealed class Batch
 {
-    /// <summary>About the most rows or leases on a page of the database.</summary>
+    /// <summary>The approximate maximum number of rows or leases on one page of the database.</summary>
     public const int ItemsPerPage = 100;
 
-    /// <summary>In bytes: what describes a change here, and again what describes an item of a page in a commit.</summary>
+    /// <summary>
+    /// The memory overhead in bytes of one change in the batch. A commit needs about as much again for each item of a page that
+    /// it decodes.
+    /// </summary>
     private const int ItemSize = 64;
 
     /// <summary>
-    /// In bytes. Small rows are copied into chunks: they wait long enough to survive a garbage collection, whose time grows with
-    /// the number of objects and references.
+    /// The maximum size of a chunk in bytes. Small rows are copied into shared chunks, because they stay in the batch long enough
+    /// to survive a garbage collection, and the time of a collection grows with the number of live objects.
     /// </summary>
     private const int ChunkSize = 64 * 1024;
 
@@ -41,18 +44,25 @@ internal sealed class Batch
     /// </summary>
     public List<(byte[] Bucket, byte[] Key, byte[]? Value)> Changes { get; } = [];
 
-    /// <summary>Whether it changes more than keys and leases: members, users, alarms or versions.</summary>
+    /// <summary>Whether the batch changes more than keys and leases: members, users, alarms or versions.</summary>
     public bool HasMetadata { get; private set; }
 
-    /// <summary>Whether it has <see cref="Tombstones"/>, which keep parts of the index in memory.</summary>
+    /// <summary>
+    /// Whether the batch contains lists of <see cref="Tombstones"/>, which keep parts of the key index in memory.
+    /// </summary>
     public bool HasLargeDeletion => _deletionCount > 0;
 
     public long RowBytes { get; private set; }
 
-    /// <summary>The approximate size in bytes, with what it keeps of the index.</summary>
+    /// <summary>
+    /// The approximate memory use in bytes, including the parts of the key index that large deletions keep alive.
+    /// </summary>
     public long MemorySize { get; private set; }
 
-    /// <summary>An estimate of the bytes that it takes besides the index while it is committed.</summary>
+    /// <summary>
+    /// An estimate of the memory in bytes that the batch needs during its commit, without the parts of the key index that it
+    /// keeps alive.
+    /// </summary>
     public long CommitSize { get; private set; }
 
     public int Operations { get; private set; }
@@ -88,7 +98,7 @@ internal sealed class Batch
         Count(value.Length);
     }
 
-    /// <summary>Adds a row for each key of a complete list.</summary>
+    /// <summary>Adds a tombstone row for each key of a list. No key may be added to the list afterwards.</summary>
     public void AddRows(Tombstones keys, int firstSub)
     {
         int list = Add(ref _deletions, ref _deletionCount, keys);
@@ -246,10 +256,13 @@ internal sealed class Batch
     }
 
     /// <summary>A row, or the rows of a list of <see cref="Tombstones"/>.</summary>
-    /// <param name="Sub">For a list, that of its last row.</param>
-    /// <param name="Chunk">For a list, the complement of its index in <see cref="_deletions"/>.</param>
+    /// <param name="Sub">The sub-revision. For a list, it is the sub-revision of the last row.</param>
+    /// <param name="Chunk">
+    /// The index of the chunk that has the row's bytes. For a list, it is the bitwise complement of the list's index in
+    /// <see cref="_deletions"/>.
+    /// </param>
     /// <param name="Length">In bytes; for a list, the number of its rows.</param>
-    /// <param name="Offset">Below <see cref="ChunkSize"/>.</param>
+    /// <param name="Offset">The position of the row in its chunk, which is below <see cref="ChunkSize"/>.</param>
     private readonly record struct PendingRow(long Main, int Sub, int Chunk, int Length, ushort Offset, bool IsTombstone)
     {
         public int FirstSub => Chunk >= 0 ? Sub : Sub - Length + 1;

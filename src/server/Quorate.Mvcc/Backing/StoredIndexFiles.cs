@@ -89,7 +89,10 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>Counts rows that a start would have to read in addition to the file.</summary>
     public void AddRow(long length, long count = 1) => _rows += length + (count * BytesOfRow);
 
-    /// <summary>Invalidates the files that would miss a change once a row is removed.</summary>
+    /// <summary>
+    /// Called when a compaction removes a row. If the row is newer than the current file or the one being written, a start could
+    /// no longer learn of that change, so that file is invalidated.
+    /// </summary>
     public void RemoveRow(long main)
     {
         if (main > _revision)
@@ -127,7 +130,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>Begins a new file, which <see cref="Step"/> writes. The applier calls it between two log entries.</summary>
     public void Begin(long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf)
     {
-        // 122 bits of a new GUID are random.
+        // A new GUID serves as the file's id, because its 122 random bits make a repetition practically impossible.
         UInt128 id = MemoryMarshal.Read<UInt128>(Guid.NewGuid().ToByteArray());
         Volatile.Write(ref _draft, new Draft(id, revision, index, leaseOf, 1 - _place, _rows));
     }
@@ -179,7 +182,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
 
         _committed = id;
 
-        // A new file has already taken the place of the previous one.
+        // Delete the other file, unless a newer index is already being written under its name.
         if (id != 0 && id == _id && Volatile.Read(ref _draft) is null)
         {
             Delete(PathOf(1 - _place));
@@ -269,7 +272,9 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     }
 
     /// <summary>A file that is being written.</summary>
-    /// <param name="rows">The bytes of rows since the previous file when this one was begun.</param>
+    /// <param name="rows">
+    /// The size in bytes of the rows that were added between the previous file and the beginning of this one.
+    /// </param>
     private sealed class Draft(
         UInt128 id, long revision, KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf, int place, long rows)
     {

@@ -1,14 +1,18 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// The writer's side of the B+tree of histories. It has the keys that are in no packed run, and those for which their run's count
-/// of live keys has been wrong. It is copied on write, so a <see cref="Root"/> of an earlier epoch never changes.
+/// The writer's side of the B+tree of histories. The tree has the keys that are in no packed run. It also has packed keys that
+/// were deleted or created again through their history, because their run then counts them wrongly (see
+/// <c>KeyHistory.Surplus</c>). Nodes are copied on write, so a <see cref="Root"/> of an earlier epoch never changes.
 /// </summary>
 internal sealed class HistoryTree
 {
     public KeyNode Root { get; private set; } = new(isLeaf: true, 0);
 
-    /// <summary>Must be increased whenever <see cref="Root"/> is published.</summary>
+    /// <summary>
+    /// Nodes of the current epoch are unpublished and may be changed in place; older ones are copied first. The epoch must
+    /// therefore be increased whenever <see cref="Root"/> is published.
+    /// </summary>
     public long Epoch { get; set; }
 
     public long CopiedNodes { get; private set; }
@@ -43,7 +47,7 @@ internal sealed class HistoryTree
         node.Items[node.LowerBound(history.Key)] = history;
     }
 
-    /// <summary>Adds a history without counting its surplus.</summary>
+    /// <summary>Adds a history. The caller must add its surplus separately, with <c>Count</c>.</summary>
     public void Insert(KeyHistory history)
     {
         byte[] key = history.Key;

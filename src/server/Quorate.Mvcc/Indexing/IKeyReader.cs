@@ -10,6 +10,9 @@ internal interface IKeyReader
     bool MoveNext();
 
     /// <summary>Appends the key's revisions to a list, oldest first. It must be called once for each key.</summary>
-    /// <returns>The numbers of the newest revision, which are 0 for a tombstone. The lease is null if it is not known.</returns>
+    /// <returns>
+    /// The create revision, version and lease of the newest revision, which are 0 for a tombstone. The lease is null if it is not
+    /// known.
+    /// </returns>
     (long Created, long Version, long? Lease) Read(List<Revision> revisions);
 }

@@ -2,10 +2,16 @@ namespace Quorate.Mvcc.Indexing;
 
 /// <summary>Removes what a compaction does not keep from the index, in steps between other changes.</summary>
 /// <remarks>
-/// Keys move between runs and histories meanwhile, so the order matters. It first visits all runs. Whatever is packed from then
-/// on loses its obsolete revisions too, so afterwards no run has any, and none can pass them on to a new history. The visit to
-/// the histories therefore finds all that remain. Each step begins in the newest view: one view would keep all that is replaced.
-/// The exception is a slow reader: runs that are skipped for its sake keep their obsolete revisions, which costs only memory.
+/// <para>
+/// Between the steps, keys move from packed runs into histories and back, so the order of the visits matters. The compaction
+/// first visits all runs. Packing also drops obsolete revisions from then on, so after this visit no run has any, and no run can
+/// pass any on to a new history. The following visit to the histories therefore finds all that remain.
+/// </para>
+/// <para>
+/// Each step begins in the newest view of the index, because holding one view throughout would keep everything that is replaced
+/// in memory. Runs may be skipped if copying them would end a slow reader. They keep their obsolete revisions, which costs only
+/// memory.
+/// </para>
 /// </remarks>
 internal sealed class IndexCompaction
 {
@@ -14,7 +20,10 @@ internal sealed class IndexCompaction
     private readonly long _revision;
     private readonly double? _leastSaving;
 
-    /// <summary>The steps left for packing. The limit ends the pass even while a client keeps adding keys.</summary>
+    /// <summary>
+    /// How many more steps may also pack histories into runs. The limit ensures that the compaction ends even while a client
+    /// keeps adding keys.
+    /// </summary>
     private long _packingSteps;
 
     private byte[]? _nextRun = [];
@@ -48,7 +57,8 @@ internal sealed class IndexCompaction
     {
         if (_nextRun is null || _packer.SparesReaders)
         {
-            // No read finds an obsolete revision, so those of the remaining runs can wait for the next compaction or packing.
+            // Either all runs are done, or copying more of them would end a slow reader. Skipping the rest is safe, because no
+            // read asks for an obsolete revision. The next compaction or packing removes them.
             _nextRun = null;
             return false;
         }
@@ -89,7 +99,8 @@ internal sealed class IndexCompaction
                 break;
             }
 
-            // Later keys do not count toward the step, or it could never end while a client creates keys quickly.
+            // Keys that were created after the compaction's revision do not count towards the step. Otherwise the compaction
+            // might never end while a client creates keys quickly.
             (count, bytes) = history.Oldest.Main <= _revision ? (count - 1, bytes + history.Size) : (count, bytes);
 
             // A history can be both in the tree and in a run. This step may have replaced it already, so look it up again.

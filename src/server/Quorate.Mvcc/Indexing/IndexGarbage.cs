@@ -1,18 +1,21 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// An estimate of what an index has replaced since it was built. That memory is free only when no earlier view is in use.
+/// Running totals of the memory that an index has replaced by copies since it was built. Earlier views may still refer to that
+/// memory, so the difference between the totals of two views estimates what the older one keeps alive.
 /// </summary>
 /// <param name="Source">Identifies the index.</param>
-/// <param name="Nodes">In bytes: nodes of the tree.</param>
-/// <param name="Keys">In bytes: histories and packed runs.</param>
-/// <param name="Revisions">In bytes: the revisions of long histories, which may have grown since a view was published.</param>
+/// <param name="Nodes">The bytes of replaced nodes of the tree.</param>
+/// <param name="Keys">The bytes of replaced histories and packed runs.</param>
+/// <param name="Revisions">
+/// The bytes of replaced long histories. They are counted separately, because they may have grown since a view was published.
+/// </param>
 internal readonly record struct IndexGarbage(object? Source, long Nodes, long Keys, long Revisions = 0)
 {
-    /// <summary>In bytes: the share of a key in the nodes of the tree.</summary>
+    /// <summary>The bytes that one key takes in the nodes of the tree.</summary>
     private const int SlotSize = 40;
 
-    /// <summary>Estimates the bytes that old views keep beyond the newest.</summary>
+    /// <summary>Estimates the bytes that old views keep in memory in addition to those of the newest view.</summary>
     public static long KeptBy(IEnumerable<KeyIndexView> views, KeyIndexView newest)
     {
         long bytes = 0;
@@ -21,7 +24,8 @@ internal readonly record struct IndexGarbage(object? Source, long Nodes, long Ke
             KeyIndexView? next = index.Key == newest.Garbage.Source ? newest : null;
             foreach (KeyIndexView view in index.OrderByDescending(view => view.Garbage.Nodes + view.Garbage.Keys))
             {
-                // Nodes are copied again and again, and keys come and go, but a view keeps only its own.
+                // The totals also include nodes and keys that were created after this view and replaced again. The view does not
+                // refer to those, so limit each difference by the size of the view itself.
                 bytes += next is null ? view.Bytes : Math.Min(next.Garbage.Keys - view.Garbage.Keys, 2 * view.Bytes)
                     + (next.Garbage.Revisions - view.Garbage.Revisions)
                     + Math.Min(next.Garbage.Nodes - view.Garbage.Nodes, (long)view.Changed.Size * SlotSize);

@@ -21,10 +21,16 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
 
     public int RunLength { get; init; } = PackedRunBuilder.MaxKeys;
 
-    /// <summary>Receives the leases of keys, or 0 for none. The last call for a key counts; without one, it has none.</summary>
+    /// <summary>
+    /// Receives keys with their lease, or with 0 if they have none. If it is called several times for a key, the last call
+    /// counts. A key for which it is never called has no lease.
+    /// </summary>
     public Action<ReadOnlySpan<byte>, long>? SetLease { get; init; }
 
-    /// <summary>The bytes of the index so far. Unmerged rows will take at most a quarter more than they do now.</summary>
+    /// <summary>
+    /// An estimate of the bytes of the index so far. It assumes that the rows which are not merged yet will take a quarter more
+    /// in the index than they do now.
+    /// </summary>
     public long Size => ((_earlier as LoadedKeys)?.Bytes ?? 0) + (_rows.Size / 4 * 5);
 
     /// <summary>Adds a row. Rows must be added in the order of their revisions.</summary>

@@ -4,23 +4,29 @@ namespace Quorate.Mvcc.Indexing;
 /// Moves histories into packed runs, one run per step, in passes over the whole index. While memory is ample, it packs only keys
 /// with one revision, because the others will probably change again. Only the writer of the index uses it.
 /// </summary>
-/// <param name="leastHistories">The number of histories from which on a pass is worthwhile.</param>
+/// <param name="leastHistories">The minimum number of histories for which a pass is worthwhile.</param>
 /// <param name="runLength">The maximum number of keys in a run.</param>
 internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int runLength = PackedRunBuilder.MaxKeys)
 {
     /// <summary>The maximum number of histories that a step takes from the tree.</summary>
     public const int MaxPacked = 1024;
 
-    /// <summary>Above this <see cref="HeldByReaders"/>, runs are copied only if memory is needed.</summary>
+    /// <summary>
+    /// If <see cref="HeldByReaders"/> exceeds this share, runs are copied only when memory is urgently needed. Slow readers keep
+    /// each replaced run alive, and are ended when they keep too much.
+    /// </summary>
     public const double SparedShare = 1.0 / 3;
 
-    /// <summary>The maximum number of histories that a step visits there.</summary>
+    /// <summary>The maximum number of histories in the tree that one step examines.</summary>
     private const int MaxSeen = 4096;
 
     /// <summary>The number of changes between two steps. A step takes a few hundred microseconds.</summary>
     private const int ChangesPerStep = 64;
 
-    /// <summary>The same beyond <see cref="Urgent"/>. The shorter a pass is, the fewer histories pile up behind it.</summary>
+    /// <summary>
+    /// The number of changes between two steps while the fullness exceeds <see cref="Urgent"/>. A faster pass leaves less time
+    /// for new histories to accumulate.
+    /// </summary>
     private const int ChangesPerUrgentStep = 16;
 
     private const int MaxStepsInARow = 16;
@@ -36,7 +42,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
 
     private readonly Revision[] _kept = new Revision[PackedRunBuilder.MaxRevisions];
 
-    /// <summary>The histories that the last pass has left.</summary>
+    /// <summary>The number and the size of the histories that remained after the last pass.</summary>
     private (long Count, long Bytes) _left = (index.HistoryCount, index.HistoryBytes);
 
     /// <summary>Where the running pass continues; null if there is none.</summary>
@@ -48,21 +54,32 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// <summary>Returns the share of its memory limit that the store takes.</summary>
     public Func<double> Fullness { get; set; } = () => 0;
 
-    /// <summary>Returns whether a commit still refers to the keys of runs.</summary>
+    /// <summary>
+    /// Returns whether the commit of a large deletion is running. Its tombstones refer to the keys of packed runs, so replacing
+    /// those runs would free nothing yet.
+    /// </summary>
     public Func<bool> IsCommittingDeletion { get; set; } = () => false;
 
     /// <summary>Returns what slow readers keep of the index, as a share of the limit at which they are ended.</summary>
     public Func<double> HeldByReaders { get; set; } = () => 0;
 
-    /// <summary>The revision of the last compaction. Steps leave out what it has removed.</summary>
+    /// <summary>
+    /// The revision of the last compaction. Packing drops the revisions that this compaction has made obsolete.
+    /// </summary>
     public long Compacted { get; set; } = -1;
 
     public bool IsTight => Fullness() > Tight;
 
-    /// <summary>Whether replaced runs would briefly stay in a heap that has no room for them.</summary>
+    /// <summary>
+    /// Whether packing must wait because memory is tight and a commit or a slow reader still refers to the old runs. Each run
+    /// that is copied would then be in memory twice.
+    /// </summary>
     public bool MustPause => IsTight && (IsCommittingDeletion() || (Fullness() > Urgent && HeldByReaders() > 1));
 
-    /// <summary>Whether further steps would soon end a slow reader, for memory that is not needed yet.</summary>
+    /// <summary>
+    /// Whether packing should hold back for the sake of slow readers. Further steps would soon push them over their memory limit,
+    /// and the memory is not urgently needed yet.
+    /// </summary>
     public bool SparesReaders => Fullness() <= Urgent && HeldByReaders() > SparedShare;
 
     public bool HasManyHistories => index.HistoryCount >= Math.Max(leastHistories, index.Published.Packed.Count / 16);
@@ -101,13 +118,16 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         }
     }
 
-    /// <summary>Records that the present histories need no pass.</summary>
+    /// <summary>
+    /// Records the number and size of the remaining histories. The next pass begins only after they have grown.
+    /// </summary>
     public void EndPass() => _left = (index.HistoryCount, index.HistoryBytes);
 
     /// <summary>Packs and compacts the run of a key. Returns the key from which to continue, or null at the end.</summary>
     /// <param name="leastSaving">
-    /// Null while memory is ample. Otherwise the step also packs keys with several revisions, if that saves this share of the
-    /// run's size. Passes then follow each other closely, and would else copy whole runs for a few keys.
+    /// Null while memory is ample. Otherwise the step also packs keys with several revisions, but only if that saves at least
+    /// this share of the run's size. Passes follow each other closely when memory is tight, and without this threshold they would
+    /// copy whole runs for the sake of a few keys.
     /// </param>
     public byte[]? Step(byte[] from, double? leastSaving)
     {
@@ -142,11 +162,15 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         return next;
     }
 
-    /// <param name="histories">Those from the tree, in order. The packed histories of the run are added to the list.</param>
-    /// <param name="bytes">The size of their keys.</param>
+    /// <param name="histories">
+    /// The histories from the tree that are to be packed, in order. The method appends those of the run's own histories that it
+    /// packs too.
+    /// </param>
+    /// <param name="bytes">The total length of the keys of those histories from the tree.</param>
     private IReadOnlyList<PackedRun> Merge(PackedRun? run, List<KeyHistory> histories, long bytes, bool isThorough)
     {
-        // Equal parts have room to grow. A full run would split off a tiny one at each step.
+        // Divide the keys into runs of equal length, so that each has room to grow. If the first run were filled completely,
+        // every later step would split another tiny run off it.
         int next = 0, total = histories.Count(history => !history.IsPacked) + (run?.Count ?? 0);
         bytes += run?.UnpackedBytes ?? 0;
         int parts = 1 + Math.Max((total - 1) / runLength, (int)(bytes / (PackedRunBuilder.MaxBytes / 2)));
@@ -178,7 +202,10 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         }
     }
 
-    /// <summary>Estimates the bytes that packing saves. What is new about a key and its revisions moves into the run.</summary>
+    /// <summary>
+    /// Estimates the bytes that packing some histories into a run saves. That is their size, minus what the run grows by: the
+    /// revisions that are kept, and the part of each new key that it does not share with the run's first key.
+    /// </summary>
     private long SavingOf(PackedRun run, List<KeyHistory> histories, bool isThorough) =>
         run.UnusedBytes + histories.Concat(run.OwnHistories.Where(each => CanPack(each, isThorough))).Sum(history =>
             history.Size - (KeptOf(history).Length * sizeof(ulong)) - (history.IsPacked || KeptOf(history).IsEmpty ? 0
@@ -188,7 +215,9 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         history.Count - history.FirstKept(Compacted) <= (isThorough ? _kept.Length : 1)
         && PackedRunBuilder.CanPack(KeptOf(history), history.Created, history.Version);
 
-    /// <summary>The result is valid until the next call.</summary>
+    /// <summary>
+    /// Returns the revisions of a history that the last compaction keeps. The result is valid until the next call.
+    /// </summary>
     private Span<Revision> KeptOf(KeyHistory history)
     {
         int first = history.FirstKept(Compacted), count = 0;

@@ -16,7 +16,10 @@ internal readonly struct KeyEntry
         _index = index;
     }
 
-    /// <summary>A smaller form of the entry, for long lists. <see cref="At"/> turns it back.</summary>
+    /// <summary>
+    /// A more compact representation of the entry, for long lists: its history or run, and its index in the run. <see cref="At"/>
+    /// converts it back.
+    /// </summary>
     public (object Holder, int Index) Place => (_history ?? (object)_run!, _index);
 
     public byte[] Key => _history?.Key ?? _run!.Keys[_index];
@@ -47,7 +50,10 @@ internal readonly struct KeyEntry
         return Newest == put ? (_run!.CreatedAt(_index), _run.VersionAt(_index)) : null;
     }
 
-    /// <summary>Whether a put is certain to be the key's newest revision at this moment, also in all later views.</summary>
+    /// <summary>
+    /// Whether a put is certainly still the newest revision of the key, even in views newer than the one that this entry came
+    /// from. It is false if the entry's history or run has been replaced, because later changes would not show here.
+    /// </summary>
     public bool IsStillAt(Revision put) =>
         GenerationOf(put) is not null && !(_history?.IsReplaced ?? (_run!.HistoryAt(_index) is not null || _run.IsReplaced));
 
@@ -91,7 +97,8 @@ internal readonly struct KeyEntry
 
     /// <summary>Adds the revisions up to a main revision to a list, oldest first.</summary>
     /// <param name="created">
-    /// The create revision of the key's newest revision, even if that is later. The same goes for the version.
+    /// The create revision of the key's newest revision, even if that revision is after <paramref name="at"/>. The same applies
+    /// to <paramref name="version"/>.
     /// </param>
     public void CopyRevisions(long at, List<Revision> revisions, out long created, out long version)
     {

@@ -10,7 +10,10 @@ namespace Quorate.Mvcc.Indexing;
 /// </remarks>
 internal sealed class KeyHistory(byte[] key)
 {
-    /// <summary>In bytes: three objects, a share of the tree and of its copy, and places in <see cref="Tombstones"/>.</summary>
+    /// <summary>
+    /// The fixed memory overhead of a history in bytes: its three objects, its share of the tree and of a copy of the tree, and
+    /// its entries in <see cref="Tombstones"/> once it is deleted.
+    /// </summary>
     private const int BaseSize = 210;
 
     private Revision _first;
@@ -30,7 +33,7 @@ internal sealed class KeyHistory(byte[] key)
     /// <summary>Whether the key is also in a packed run. This history then replaces the revisions there.</summary>
     public bool IsPacked { get; set; }
 
-    /// <summary>Whether that run has no tombstone for the key, and so counts it as live.</summary>
+    /// <summary>Whether the key's packed run counts it as live, because the run has no tombstone for it.</summary>
     public bool IsCountedInRun { get; set; }
 
     /// <summary>Whether the history was added to the <see cref="HistoryTree"/>. Only the writer may read it.</summary>
@@ -44,7 +47,10 @@ internal sealed class KeyHistory(byte[] key)
     /// <summary>The version of the key in its current generation; 0 after a deletion. Only the writer may read it.</summary>
     public long Version => _version;
 
-    /// <summary>Set before the writer uses a successor. Later revisions are then missing here.</summary>
+    /// <summary>
+    /// Set before the writer replaces this history with a compacted copy or a packed run. Later revisions of the key are not
+    /// added to this object.
+    /// </summary>
     public bool IsReplaced { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public int Count => Volatile.Read(ref _count);
@@ -62,7 +68,10 @@ internal sealed class KeyHistory(byte[] key)
     /// </summary>
     public int Surplus => (IsLive ? 1 : 0) - (IsCountedInRun ? 1 : 0);
 
-    /// <summary>The bytes that the history takes once its key is deleted. Only the writer may read it.</summary>
+    /// <summary>
+    /// The memory of the history in bytes. It includes room for a tombstone, so that deleting the key does not increase it. Only
+    /// the writer may read it.
+    /// </summary>
     public long Size =>
         BaseSize + key.Length + ((long)Math.Max(_later?.Length ?? 0, IsLive ? _count : 0) * Unsafe.SizeOf<Revision>());
 
@@ -90,7 +99,8 @@ internal sealed class KeyHistory(byte[] key)
         {
             if (_later is null || count > _later.Length)
             {
-                // A deletion is never refused, so it takes only the one place that Size has set aside.
+                // A deletion is accepted even when memory is full. So the array grows by only one element for a tombstone, which
+                // Size has counted in advance.
                 var larger = new Revision[count < 4 || revision.IsTombstone ? count : count + 4 + (count / 4)];
                 _later?.CopyTo(larger, 0);
                 Volatile.Write(ref _later, larger);

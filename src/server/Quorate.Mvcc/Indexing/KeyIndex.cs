@@ -19,7 +19,10 @@ internal sealed class KeyIndex
 
     private readonly List<Revision> _unpacked = [];
 
-    /// <summary>The runs that have got tombstones since <see cref="_packed"/> was made.</summary>
+    /// <summary>
+    /// The numbers of the runs that have received tombstones since <see cref="_packed"/> was created. Its counts of deleted keys
+    /// are updated for them at the next publication.
+    /// </summary>
     private readonly List<int> _uncounted = [];
 
     private RecentHistories _recent = new();
@@ -29,10 +32,13 @@ internal sealed class KeyIndex
     private IndexGarbage _garbage = new(new object(), 0, 0);
     private long _runBytes;
 
-    /// <summary>At least the size of the largest history, in bytes.</summary>
+    /// <summary>An upper bound of the size of the largest history, in bytes.</summary>
     private long _largest;
 
-    /// <summary>The same for the histories that were changed or compacted since <see cref="BeginCompaction"/>.</summary>
+    /// <summary>
+    /// The size in bytes of the largest history that was changed or compacted since <see cref="BeginCompaction"/>. A compaction
+    /// visits all histories, so at its end this replaces <c>_largest</c>, which could otherwise never fall.
+    /// </summary>
     private long _largestLately;
 
     /// <param name="runs">Runs without histories, in the order of their keys.</param>
@@ -82,8 +88,9 @@ internal sealed class KeyIndex
     }
 
     /// <summary>
-    /// Returns the keys of a range for a long job on any thread. It moves on to newer views, because one view would keep all runs
-    /// that are packed anew meanwhile. So it also returns later keys, and lacks what later compactions remove.
+    /// Returns the keys of a range for a long job on any thread. It switches to the newest view at intervals, because holding one
+    /// view would keep all runs alive that are repacked meanwhile. The result may therefore include keys that were created after
+    /// the walk began, and lack revisions that a compaction has removed since.
     /// </summary>
     public IEnumerable<KeyEntry> Walk(byte[] from, byte[]? below)
     {
@@ -111,7 +118,9 @@ internal sealed class KeyIndex
     {
         if (history.IsLive == revision.IsTombstone)
         {
-            // A history outside the tree has no surplus. It must enter before it gets one, since a split adds up the surpluses.
+            // The key is deleted or created again, which changes the history's surplus. Surpluses are counted in the tree, so the
+            // history must be in it. Insert it before the change: a node that splits adds up the surpluses of its histories, and
+            // would count this one twice.
             if (!history.IsInTree)
             {
                 _tree.Insert(history);

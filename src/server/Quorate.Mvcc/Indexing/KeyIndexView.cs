@@ -13,10 +13,12 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
 
     public long Since => since;
 
-    /// <summary>What the index had replaced when it published this view.</summary>
+    /// <summary>The totals of the memory that the index had replaced by copies when it published this view.</summary>
     public IndexGarbage Garbage { get; init; }
 
-    /// <summary>The <see cref="KeyIndex.Bytes"/> at that time.</summary>
+    /// <summary>
+    /// The memory of the index when this view was published, as in <see cref="KeyIndex.Bytes"/> but without the room for copies.
+    /// </summary>
     public long Bytes { get; init; }
 
     /// <summary>The number of keys that exist at the revision of the view.</summary>

@@ -226,7 +226,10 @@ internal sealed class KeyNode(bool isLeaf, long epoch)
         return copy;
     }
 
-    /// <summary>Reads histories in a tight loop, in which their cache misses overlap. A volatile read is not elided.</summary>
+    /// <summary>
+    /// Touches some histories to load them into the processor's cache. In such a tight loop, the cache misses overlap.
+    /// <c>Count</c> is a volatile read, so the compiler cannot remove it.
+    /// </summary>
     private void LoadIntoCache(int from, int end)
     {
         foreach (object? item in Items.AsSpan(from, Math.Max(0, end - from)))

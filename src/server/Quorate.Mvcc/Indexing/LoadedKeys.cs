@@ -1,6 +1,9 @@
 namespace Quorate.Mvcc.Indexing;
 
-/// <summary>A part of an index that is being loaded. Reading frees it, so that it can be merged without a second copy.</summary>
+/// <summary>
+/// The keys that the <c>IndexLoader</c> has merged so far. Each run is released as soon as it has been read, so merging further
+/// rows into them needs no second copy of the index.
+/// </summary>
 /// <param name="histories">The keys that are in no run, in order.</param>
 internal sealed class LoadedKeys(Queue<PackedRun> runs, Queue<KeyHistory> histories) : IKeyReader
 {

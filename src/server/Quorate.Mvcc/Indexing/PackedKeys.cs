@@ -111,7 +111,9 @@ internal sealed class PackedKeys
         return _before[run] + index - deleted;
     }
 
-    /// <summary>Returns a list that includes the new tombstones of some runs in its counts. It shares the runs.</summary>
+    /// <summary>
+    /// Returns a new list of the same runs, whose counts of deleted keys include the new tombstones of the given runs.
+    /// </summary>
     public PackedKeys Recount(List<int> runs)
     {
         int[][] deleted = [.. _deleted];

@@ -9,7 +9,9 @@ internal static class PackedRevision
     public static bool Fits(Revision revision) =>
         revision is { Main: >= 0 and < 1L << (64 - MainShift), Sub: >= 0 and <= MaxSub };
 
-    /// <summary>The result is never 0 for a tombstone.</summary>
+    /// <summary>
+    /// Packs a revision into eight bytes. The result is never 0 for a tombstone, so 0 can stand for "no tombstone".
+    /// </summary>
     public static ulong Encode(Revision revision) =>
         ((ulong)revision.Main << MainShift) | ((uint)revision.Sub << 1) | (revision.IsTombstone ? 1u : 0);
 

@@ -13,10 +13,13 @@ namespace Quorate.Mvcc.Indexing;
 /// </remarks>
 internal sealed class PackedRun
 {
-    /// <summary>In bytes: the objects and array headers of a run.</summary>
+    /// <summary>The fixed memory overhead of a run in bytes: its objects and the headers of its arrays.</summary>
     private const int BaseSize = 450;
 
-    /// <summary>In bytes: a key's tombstone, and its place in <see cref="Tombstones"/> until the deletion is committed.</summary>
+    /// <summary>
+    /// The bytes that deleting a key adds: its tombstone, and its entry in <see cref="Tombstones"/> until the deletion is
+    /// committed.
+    /// </summary>
     private const int DeletionSize = sizeof(ulong) + sizeof(short);
 
     private readonly long _lowest;
@@ -83,7 +86,9 @@ internal sealed class PackedRun
     /// <summary>The epoch in which this copy was made, as for <see cref="KeyNode"/>; -1 if it is no copy.</summary>
     public long Epoch { get; private set; } = -1;
 
-    /// <summary>Set before the writer uses a successor. Later revisions are then missing here.</summary>
+    /// <summary>
+    /// Set before the writer replaces this run with a copy or a repacked run. Later revisions of its keys may be missing here.
+    /// </summary>
     public bool IsReplaced { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
     public int Count => _mains.Length;
@@ -94,12 +99,15 @@ internal sealed class PackedRun
     /// <summary>The lowest revision at which a compaction may remove packed revisions. Only the writer may read it.</summary>
     public long CompactableAt { get; private set; } = long.MaxValue;
 
-    /// <summary>The bytes that the run takes without its histories, once all its keys are deleted.</summary>
+    /// <summary>The memory of the run in bytes, without its histories. It includes room for deleting all its keys.</summary>
     public long Size => BaseSize + First.Length + Keys.MemorySize + (Count * (sizeof(uint) + DeletionSize))
         + (sizeof(ushort) * ((_subs?.Length ?? 0) + (_earlierEnds?.Length ?? 0)))
         + (sizeof(ulong) * ((_versions?.Length ?? 0) + _earlier.Length + (_histories?.Length ?? 0)));
 
-    /// <summary>What counts towards <see cref="PackedRunBuilder.MaxBytes"/>.</summary>
+    /// <summary>
+    /// The total length of the keys plus the size of the earlier revisions, in bytes. This is the figure that
+    /// <see cref="PackedRunBuilder.MaxBytes"/> limits.
+    /// </summary>
     public long UnpackedBytes => Keys.TotalLength + (_earlier.Length * sizeof(ulong));
 
     /// <summary>The histories that are not also in the tree. Only the writer may read them.</summary>
@@ -174,7 +182,10 @@ internal sealed class PackedRun
     /// <summary>The number of keys that have a history. Only the writer may read it.</summary>
     public int HistoryCount { get; private set; }
 
-    /// <summary>The size of their earlier revisions, which the histories have too. Only the writer may read it.</summary>
+    /// <summary>
+    /// The bytes of packed earlier revisions that are redundant, because their key has a history that contains them too. Only the
+    /// writer may read it.
+    /// </summary>
     public int UnusedBytes { get; private set; }
 
     /// <summary>Returns the history of a key that was changed after it was packed; null for all others.</summary>

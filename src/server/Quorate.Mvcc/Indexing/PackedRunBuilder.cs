@@ -12,7 +12,9 @@ internal sealed class PackedRunBuilder(int length)
     /// <summary>The size of keys and earlier revisions at which a run ends, in bytes. Packing copies whole runs.</summary>
     public const int MaxBytes = 448 * 1024;
 
-    /// <summary>The most revisions with which a key is packed. Its next put has to copy them all into a history.</summary>
+    /// <summary>
+    /// A key with more revisions than this is not packed, because its next put would have to copy them all back into a history.
+    /// </summary>
     public const int MaxRevisions = 32;
 
     private readonly Revision[] _copied = new Revision[MaxRevisions + 1];
@@ -65,7 +67,8 @@ internal sealed class PackedRunBuilder(int length)
     /// <summary>Adds a key of another run, without the revisions that a compaction has removed.</summary>
     public void Add(PackedRun run, int index, long compacted)
     {
-        // A history has all revisions of its key. The run keeps only the put and the tombstone, for its count of live keys.
+        // If the key has a history, that has all its revisions, so the earlier ones are not copied. The new run keeps only the
+        // last put and the tombstone, which it needs to count its live keys.
         KeyHistory? history = run.HistoryAt(index);
         int count = 0;
         foreach (ulong bits in history is null ? run.EarlierAt(index) : default)
@@ -105,7 +108,8 @@ internal sealed class PackedRunBuilder(int length)
         int put = revisions.Length - (isDeleted ? 2 : 1);
         Revision revision = revisions[put];
 
-        // Nobody reads these two numbers of a deleted key, so it gets those that take no space.
+        // The create revision and version of a deleted key are never read. Give it the values of a newly created key, for which a
+        // run needs no extra arrays.
         (created, version) = isDeleted ? (revision.Main, 1) : (created, version);
 
         // The create revision is never above the main revision. It is 0 in a row that "etcdutl snapshot restore" has written.

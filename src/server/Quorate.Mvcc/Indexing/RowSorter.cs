@@ -21,14 +21,17 @@ internal sealed unsafe class RowSorter : IKeyReader, IDisposable
     /// </summary>
     private const int MaxSplits = 64;
 
-    /// <summary>The bits of a slot that have a place plus one. The others are those of the key's hash.</summary>
+    /// <summary>
+    /// The mask of the bits in a slot that hold the key's place plus one. The remaining bits are taken from the key's hash.
+    /// </summary>
     private const long PlaceBits = (1L << 40) - 1;
 
     private const long FirstCapacity = 64 * 1024;
 
     /// <summary>
-    /// glibc always maps a block of this size on its own. Only its used pages then take memory, and freeing returns them. Smaller
-    /// blocks are copied as they grow, and the process keeps them, which a small container has no room for.
+    /// The minimum size in bytes of a buffer that has outgrown its first capacity. glibc always gives a block of this size its
+    /// own memory mapping, so only the pages in use take memory, and freeing returns them to the system. Smaller blocks are
+    /// copied as they grow, and stay with the process after they are freed, which a small container has no room for.
     /// </summary>
     private const long MappedCapacity = 33 << 20;
 
@@ -86,7 +89,7 @@ internal sealed unsafe class RowSorter : IKeyReader, IDisposable
     /// <summary>Sorts the keys. No row may be added afterwards.</summary>
     public void Sort()
     {
-        // The table is no longer needed, so its memory takes the order of the keys.
+        // The hash table is no longer needed, so reuse its memory for the array of places that is sorted.
         for (long place = 0, index = 0; place < _length; place += SizeOf(At(place)->Length))
         {
             _slots[index++] = place;

@@ -14,10 +14,12 @@ internal sealed unsafe class StoredIndex : IKeyReader, IDisposable
 {
     private readonly IFile _file;
 
-    /// <summary>The offset of the next block in the file, and the checksum of all before it.</summary>
+    /// <summary>The offset of the next block in the file, and the checksum of everything before that block.</summary>
     private (long Offset, uint Checksum) _next;
 
-    /// <summary>Outside the managed heap, where a damaged length could exhaust it.</summary>
+    /// <summary>
+    /// The buffer for the current block. It is outside the managed heap, so that a damaged length field cannot exhaust the heap.
+    /// </summary>
     private byte* _block;
 
     private int _blockLength;
@@ -158,7 +160,7 @@ internal sealed unsafe class StoredIndex : IKeyReader, IDisposable
         }
         catch (IOException error)
         {
-            // After this kind of exception, the member starts again without the file.
+            // Convert the error, because after a StorageException the member starts again without the stored index.
             throw new StorageException($"the stored index of keys cannot be read: {error.Message}");
         }
     }

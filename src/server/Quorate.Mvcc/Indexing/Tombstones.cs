@@ -1,13 +1,16 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// Some consecutive deletions of one revision. A small request can delete any number of keys, on all members at once. So the list
-/// refers to the keys in the index, which takes two bytes for a packed one. Rows and events are made from it as they are read.
-/// One thread fills it before others read it.
+/// A compact list of consecutive deletions in one revision. A small request can delete any number of keys, and all members apply
+/// it at the same time, so copies of the keys could exhaust the memory of all of them. The list therefore refers to the keys in
+/// the index, which takes two bytes for a packed key. Rows and events are created from it as they are read. One thread fills the
+/// list before others read it.
 /// </summary>
 internal sealed class Tombstones(long revision)
 {
-    /// <summary>For each key its index in <see cref="_packed"/>, or the complement of that in <see cref="_loose"/>.</summary>
+    /// <summary>
+    /// For each key, its index in <see cref="_packed"/>, or the bitwise complement of its index in <see cref="_loose"/>.
+    /// </summary>
     private readonly List<short> _places = [];
 
     private readonly List<byte[]> _loose = [];
@@ -25,7 +28,10 @@ internal sealed class Tombstones(long revision)
 
     public byte[] this[int index] => _places[index] is var place && place < 0 ? _loose[~place] : _packed![place];
 
-    /// <summary>Returns false if the key needs another list.</summary>
+    /// <summary>
+    /// Adds a deleted key. Returns false if the caller must begin a new list, because this one is full or refers to another
+    /// packed run.
+    /// </summary>
     public bool TryAdd(in KeyEntry key)
     {
         if (key.Place is not (PackedRun run, int index))
@@ -56,7 +62,8 @@ internal sealed class Tombstones(long revision)
 
         if (_loose.Count == 64 && _packed is null)
         {
-            // Such a list probably becomes full, and doubling it step by step would only leave garbage.
+            // A list that has grown this far will probably become full. Allocate all its room now, because repeated doubling
+            // would only leave garbage.
             _loose.Capacity = _places.Capacity = PackedRunBuilder.MaxKeys;
         }
 

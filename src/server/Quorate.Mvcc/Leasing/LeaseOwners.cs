@@ -1,8 +1,9 @@
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>
-/// Remembers who was granted each lease. The database has no place for that, so a member knows it only for the grants that
-/// it has seen since its start. Only one thread at a time may change it; any thread may read it.
+/// Remembers to whom each lease was granted, and counts the leases of each owner. The database has no field for the owner, so a
+/// member knows it only for the grants that it has seen since its start. Only one thread at a time may change the table; any
+/// thread may read it.
 /// </summary>
 internal sealed class LeaseOwners
 {

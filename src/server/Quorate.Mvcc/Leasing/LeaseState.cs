@@ -11,8 +11,15 @@ internal sealed class LeaseState(long id, long ttl)
     public long RemainingTtl { get; set; }
 
     /// <summary>The expiry on this member's monotonic clock; the maximum value if this member is not the leader.</summary>
+    /// <remarks>
+    /// Once this time has passed, it never moves again while the member stays leader, because <c>Lessor.Renew</c> refuses an
+    /// expired lease. The leader may already have proposed the revocation, and cannot take that proposal back. If a late renewal
+    /// succeeded, the client would be promised a full time to live and lose its keys a moment later.
+    /// </remarks>
     public TimeSpan Expiry { get; set; } = TimeSpan.MaxValue;
 
-    /// <summary>Null before the first key, and after the revocation.</summary>
+    /// <summary>
+    /// The keys that are attached to the lease. The list is null before the first key is attached, and after the revocation.
+    /// </summary>
     public List<byte[]>? Keys { get; set; }
 }

@@ -3,12 +3,24 @@ using Quorate.Mvcc.Backing;
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>Finds the lease of a key, and maintains <see cref="LeaseState.Keys"/>. The lessor's lock guards it.</summary>
+/// <remarks>
+/// A key is in the list of a lease exactly if the table maps the key to that lease, and the table has its index in that list.
+/// <c>Add</c> and <c>Remove</c> change both together. A revocation deletes the keys in the list, so a stale entry would delete a
+/// key that has moved to another lease, and a missing entry would let a key outlive its lease. The only exception is a revoked
+/// lease: it gives up its list at once, and its keys leave the table as they are deleted.
+/// </remarks>
 internal sealed class LeasedKeys
 {
-    /// <summary>In bytes, besides the key itself: its array, and its places in the table and in its lease's list.</summary>
+    /// <summary>
+    /// The memory overhead of one attached key in bytes: the header of its array, its entry in the table, and its entry in the
+    /// list of its lease.
+    /// </summary>
     private const int KeySize = 28 + 40 + 16;
 
-    /// <summary>With its place in the list, a key leaves a lease without a search.</summary>
+    /// <summary>
+    /// Maps each key to its lease and to its index in that lease's list. With the index, a key can be removed from the list
+    /// without a search.
+    /// </summary>
     private readonly ShardedTable<byte[], (LeaseState Lease, int Place)> _table = new(ByteOrder.Instance);
 
     public int Count => _table.Count;

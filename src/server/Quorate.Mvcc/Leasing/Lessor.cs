@@ -7,16 +7,26 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>
-/// Manages leases (spec 02 §11). The set of leases is replicated. Their expiry times are not: only the leader measures them,
-/// with its own clock, and a new leader starts all of them again. It is thread-safe.
+/// Manages leases (spec 02 §11). The set of leases is replicated. Their expiry times are not: only the leader measures them, with
+/// its own clock, and a new leader starts all of them again. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// A lease must not end before the time to live of its last confirmed renewal has passed. No clock removes a lease here: the
+/// leader proposes a revocation, so all members delete the keys at the same position in the log. A new leader does not know when
+/// the last renewal was, but it was before <c>Promote</c>, so a full time to live from then on is long enough. It uses the
+/// shorter time of a checkpoint if there is one, so the caller must clear that before it confirms a renewal. The caller must also
+/// confirm its leadership with a quorum before it answers a renewal or proposes a revocation. Otherwise a deposed leader could
+/// promise time that its successor does not grant, or end a lease that the successor has renewed.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Lessor : IKeyLeases
 {
     /// <summary>The maximum time to live in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;
 
-    /// <summary>In bytes: a lease with its list, and its places in the tables and in the queue that a leader has.</summary>
+    /// <summary>
+    /// The memory of one lease in bytes, with its list and its entries in the tables and the queue of expiries.
+    /// </summary>
     private const int LeaseSize = 250;
 
     private const int ManyLeases = 1000;
@@ -54,7 +64,7 @@ public sealed class Lessor : IKeyLeases
 
     internal LeaseOwners Owners { get; } = new();
 
-    /// <summary>The callers of the grants that this member has served. The log has only their users.</summary>
+    /// <summary>The caller (host and user) of each grant that this member has served. A log entry names only the user.</summary>
     internal LeaseOwners Grantees { get; } = new();
 
     /// <summary>The memory that the leases and their copies of keys need. It takes no lock.</summary>
@@ -320,7 +330,8 @@ public sealed class Lessor : IKeyLeases
 
     /// <summary>
     /// Returns up to <paramref name="limit"/> expired leases, so that the caller revokes them. A lease that is not revoked is
-    /// returned again after <paramref name="retryAfter"/>.
+    /// returned again after <paramref name="retryAfter"/>. A renewal does not update the queue, so an entry may be due too early.
+    /// Each one is therefore compared with the lease's real expiry, and is queued again if the lease was renewed.
     /// </summary>
     public IReadOnlyList<long> DequeueExpired(int limit, TimeSpan retryAfter)
     {

@@ -11,7 +11,9 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
 {
     private const int ShardBits = 8;
 
-    /// <summary>A shard keeps this much spare room, so that small ones are not resized at each change.</summary>
+    /// <summary>
+    /// The number of unused entries that a shard may always keep, so that a small shard is not resized at each change.
+    /// </summary>
     private const int Slack = 16;
 
     private readonly Dictionary<TKey, TValue>?[] _shards = new Dictionary<TKey, TValue>?[1 << ShardBits];
@@ -31,7 +33,10 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
         return ShardOf(key)?.TryGetValue(key, out value) == true;
     }
 
-    /// <summary>Returns the value for another form of a key, which the comparer must support, or else the default.</summary>
+    /// <summary>
+    /// Looks up a key that is given as another type, such as a span instead of an array. The comparer must support that type.
+    /// Returns the default value if the key is not in the table.
+    /// </summary>
     public TValue? Find<TOther>(TOther key)
         where TOther : notnull, allows ref struct =>
         ShardAt(((IAlternateEqualityComparer<TOther, TKey>)comparer!).GetHashCode(key)) is { } shard
@@ -75,6 +80,8 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
 
     private ref Dictionary<TKey, TValue>? ShardOf(TKey key) => ref ShardAt(comparer?.GetHashCode(key) ?? key.GetHashCode());
 
-    /// <summary>Fibonacci hashing, which also spreads consecutive numbers.</summary>
+    /// <summary>
+    /// Selects the shard by Fibonacci hashing, which spreads even consecutive hash codes evenly over the shards.
+    /// </summary>
     private ref Dictionary<TKey, TValue>? ShardAt(int hash) => ref _shards[((uint)hash * 0x9E3779B9) >> (32 - ShardBits)];
 }

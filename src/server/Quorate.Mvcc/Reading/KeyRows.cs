@@ -11,7 +11,10 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal static class KeyRows
 {
-    /// <summary>In bytes. Longer keys also get their stored rows, which bounds the memory of a chunk.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a key whose row is built from the index. A longer key gets its stored row, which bounds the
+    /// memory of a chunk.
+    /// </summary>
     private const int MaxKey = 512;
 
     /// <summary>The most bytes that a row takes besides its key.</summary>

@@ -12,10 +12,13 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts pages) : IDisposable
 {
-    /// <summary>In bytes: the objects of one operation in a transaction.</summary>
+    /// <summary>The memory overhead in bytes of the response to one operation in a transaction.</summary>
     private const int PartSize = 512;
 
-    /// <summary>Visiting a key is cheaper than finding it.</summary>
+    /// <summary>
+    /// The cost of one operation, in units of one visited key. Searching the index for its first key costs more than stepping to
+    /// the next key.
+    /// </summary>
     private const int WorkPerPart = 4;
 
     private RowSet? _ownRows;
@@ -27,16 +30,18 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
 
     public OpenRead Read => read;
 
-    /// <summary>The account that the read is charged to if it lasts.</summary>
+    /// <summary>
+    /// The account to which the memory and time of the read are charged if the response cannot be completed at once.
+    /// </summary>
     public Account? Account { get; set; }
 
-    /// <summary>The turns in which a large response is planned and encoded.</summary>
+    /// <summary>The job in whose turns of the fair scheduler a large response is planned and encoded.</summary>
     public Job Job => field ??= Account!.StartJob();
 
     /// <summary>Returns the pairs of the message or of one of its operations; null if it has none.</summary>
     public RowSet? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows : _rowsOfParts?.GetValueOrDefault(part);
 
-    /// <summary>Sets the work that plans the response. It uses <see cref="StepsOf"/>.</summary>
+    /// <summary>Sets the steps that plan the response. The caller builds them with <see cref="StepsOf"/>.</summary>
     public void PlanWith(IEnumerable<int> steps) => (_steps, read.IsScanning) = (steps.GetEnumerator(), true);
 
     /// <summary>Returns the steps that find the pairs of a part of the message. A single key is found at once.</summary>

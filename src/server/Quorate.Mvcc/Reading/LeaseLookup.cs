@@ -4,9 +4,11 @@ namespace Quorate.Mvcc.Reading;
 
 /// <summary>Tells a reader the lease of a put without its row, although the lessor knows only the present leases.</summary>
 /// <remarks>
-/// A key's lease changes only with a new revision of that key. The applier adds that revision to the index before it tells the
-/// lessor. A reader asks the lessor first and looks for a new revision afterwards, so it notices every change that its answer
-/// includes. If compaction or packing has replaced the reader's own entry, it must look in the newest view of the index.
+/// The lessor knows only the present lease of a key, which is that of the put only if the key has not changed since. A key's
+/// lease changes only with a new revision of that key, and the applier adds that revision to the index before it tells the
+/// lessor. A reader asks the lessor first and looks for a new revision afterwards. So if the answer comes from a later change,
+/// the reader also sees that change, and reads the row instead. If compaction or packing has replaced the reader's entry, new
+/// revisions no longer show there, so the reader must look in the newest view of the index.
 /// </remarks>
 internal sealed class LeaseLookup(KeyIndex index, Func<ReadOnlySpan<byte>, long> leaseOf)
 {

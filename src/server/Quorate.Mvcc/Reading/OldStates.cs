@@ -7,18 +7,25 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// The one rule for all that hold a state of the store: responses, watchers, hashes and snapshots. Four times a second, each
-/// moves to the newest state if it can. The others may stay for any time, as long as the pages and the memory that only they
-/// keep are within the limits. Beyond these, holds are ended: stalled ones first, then the oldest. It is thread-safe.
+/// Limits the disk space and memory that long reads keep in use by holding an old state of the store. The same rule applies to
+/// responses, watchers, hashes and snapshots. Four times a second, each <c>StateHold</c> moves to the newest state if it can. The
+/// others may stay for any time, as long as the pages and the memory that only they keep are within the limits. Beyond the
+/// limits, holds are ended: stalled ones first, then the oldest. It is thread-safe.
 /// </summary>
 internal sealed class OldStates(Func<StateView> beginRead)
 {
-    /// <summary>The time without progress after which a holder is worth only a thirty-second of the limits.</summary>
+    /// <summary>
+    /// A hold that has made no progress for this long counts as abandoned. It is ended as soon as old states exceed a
+    /// thirty-second of a limit.
+    /// </summary>
     public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
 
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The time without progress after which a holder is worth half of the limits.</summary>
+    /// <summary>
+    /// A hold that has made no progress for this long counts as stalled. It is ended as soon as old states exceed half of a
+    /// limit.
+    /// </summary>
     private static readonly TimeSpan s_stalledAfter = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
@@ -44,7 +51,10 @@ internal sealed class OldStates(Func<StateView> beginRead)
     /// <summary>The bytes of memory that old states kept after the last check.</summary>
     public long MemorySize { get; private set; }
 
-    /// <summary>The hold for the last compaction; null if there is none. Only the applier sets it.</summary>
+    /// <summary>
+    /// The state from just before the last compaction, for the previous values of events; null if none was kept. Only the applier
+    /// sets it.
+    /// </summary>
     public StateBeforeCompaction? BeforeCompaction { get; private set; }
 
     /// <summary>Replaces <see cref="BeforeCompaction"/> with the newest state.</summary>
@@ -55,7 +65,7 @@ internal sealed class OldStates(Func<StateView> beginRead)
         BeforeCompaction.Register(this);
     }
 
-    /// <summary>Takes over a read transaction.</summary>
+    /// <summary>Wraps a read transaction in a hold that is subject to the limits. The hold disposes the transaction.</summary>
     public HeldDatabase Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
     {
         var hold = new HeldDatabase(transaction) { Holder = holder, IsForPeer = isForPeer };
@@ -87,7 +97,10 @@ internal sealed class OldStates(Func<StateView> beginRead)
         }
     }
 
-    /// <summary>Returns the share of the limit that old views of the index take. Above 1, a check renews or ends them.</summary>
+    /// <summary>
+    /// Returns the memory that old views of the index keep, as a share of the memory limit. If it exceeds 1, the next check
+    /// renews or ends holds.
+    /// </summary>
     public double ShareOfIndex(KeyIndexView newest) => Holds() is not [_, ..] holds ? 0
         : (double)IndexGarbage.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(), newest) / MemoryLimit();
 
@@ -207,7 +220,10 @@ internal sealed class OldStates(Func<StateView> beginRead)
         }
     }
 
-    /// <summary>After UNAVAILABLE, clients retry a read, resume a watch, and take the outcome of a write as unknown.</summary>
+    /// <summary>
+    /// Returns the error with which a hold is ended. For a client its code is UNAVAILABLE, after which clients retry a read,
+    /// resume a watch, and treat the outcome of a write as unknown.
+    /// </summary>
     private static Exception ErrorOf(StateHold hold, string message) =>
         hold.IsForPeer ? new IOException(message) : new EtcdException(StatusCode.Unavailable, message);
 }

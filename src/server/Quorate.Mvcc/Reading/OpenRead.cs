@@ -8,15 +8,20 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// What a response or a hash reads from: a view of the index and one of the database. A read that lasts moves on to the newest
-/// views, which have the same rows for its revision, until a compaction passes that revision. It takes over the reading's rows.
+/// The state from which a response or a hash reads: a view of the index and a view of the database. A long read moves on to the
+/// newest views, so that it does not keep old pages and memory in use. That is safe until a compaction passes the revision that
+/// it reads, because rows never change and only a compaction removes them. After that it keeps the views that it has. The object
+/// takes over the duty to release the rows of the given state.
 /// </summary>
 internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
 {
-    /// <summary>In bytes: the objects of a read and of its encoder.</summary>
+    /// <summary>The memory overhead in bytes of a read and of its encoder.</summary>
     private const int BaseSize = 1024;
 
-    /// <summary>In bytes. Beyond this, rows are looked up twice: for the size of the response, and when they are sent.</summary>
+    /// <summary>
+    /// The most bytes that a read uses to keep rows between planning and sending. Further rows are looked up twice: once for the
+    /// size of the response, and again when they are sent.
+    /// </summary>
     private const int MaxKept = 4 << 20;
 
     private KeyIndexView? _index = reading.Root;
@@ -26,17 +31,19 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
     private RowChunk? _loaded;
     private long _keptBytes;
 
-    /// <summary>What the read has taken before <see cref="Prolong"/>, in bytes.</summary>
+    /// <summary>
+    /// The bytes that the read has taken before <see cref="Prolong"/> gives it a reservation. They are charged at that point.
+    /// </summary>
     private long _uncounted = BaseSize;
 
     /// <summary>The size of the rows of the largest chunk in bytes. So much is needed to load any chunk again.</summary>
     private int _largestChunk;
 
-    /// <summary>The spare memory in which the rows of a keys-only chunk are built again, in bytes.</summary>
+    /// <summary>The bytes that are reserved for rebuilding the rows of a keys-only chunk from the index.</summary>
     private int _buildingRoom;
     private long _maxCompaction = reading.Revision;
 
-    /// <summary>Null if leases must be read from the rows.</summary>
+    /// <summary>Finds the lease of a key without its row; null if leases must be read from the rows.</summary>
     public LeaseLookup? Leases { get; init; }
 
     /// <inheritdoc cref="View"/>
@@ -45,10 +52,16 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
     /// <summary>The revision of the store when the read began.</summary>
     public long Revision { get; } = reading.Revision;
 
-    /// <summary>Whether the call has written. Then its errors must say that only the response is lost.</summary>
+    /// <summary>
+    /// Whether this is the response to a write that was applied. Its errors must then say that only the response is lost, so that
+    /// the client does not assume that the write has failed.
+    /// </summary>
     public bool FollowsWrite { get; init; }
 
-    /// <summary>Whether the holder keeps a place in <see cref="Index"/> between steps, so that only the rows can move.</summary>
+    /// <summary>
+    /// Whether the reader is in the middle of a walk over <see cref="Index"/>. The read may then move to a newer view of the
+    /// database, but must keep its view of the index.
+    /// </summary>
     public bool IsScanning { get; set; }
 
     /// <exception cref="EtcdException">The read was ended from outside.</exception>
@@ -65,7 +78,10 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
         _memory?.Touch();
     }
 
-    /// <summary>Declares a moment that will be read, before <see cref="Prolong"/>.</summary>
+    /// <summary>
+    /// Declares a position in the history that will be read, so that the read never moves to a state in which it is compacted. It
+    /// must be called before <see cref="Prolong"/>.
+    /// </summary>
     public void Require(ReadPosition position) => _maxCompaction = Math.Min(_maxCompaction, position.MaxCompaction);
 
     /// <summary>Calls <see cref="StateHold.Register"/>, and charges the memory of the read to an account from now on.</summary>
@@ -122,7 +138,8 @@ internal sealed class OpenRead(OldStates states, StateView reading) : StateHold
         Revision[] revisions = chunk.RevisionsIn(Index, keys);
         Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, keys, revisions, out _);
 
-        // The client has been told the size. Index and rows disagree only if a damaged database has lost the lease of a key.
+        // The size of the response has already been sent, so rows that are built again must have the same size as before. They
+        // can differ only if a damaged database has lost the lease of a key.
         return chunk.Rows = chunk.BuiltBytes == 0 || RowSet.SizeOf(rows, keysOnly: true) == chunk.Size
             ? rows : throw new EtcdException(StatusCode.Unavailable, "etcdserver: a key refers to a lease that does not exist");
     }

@@ -1,32 +1,34 @@
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// Remembers how many keys follow the last pages of paged lists. Each response has the number of all keys left in its range, and
-/// at an earlier revision the index can only count them one by one. Without this, a list would take time with the square of its
-/// length. The keys of a revision never change, so no count is ever wrong. It is thread-safe.
+/// Remembers, for recent paginated range requests, how many keys remain from the start of the next page. Each response must
+/// report the number of all keys left in its range, and at an earlier revision the index can only count them one by one. Without
+/// this cache, the time to list a range page by page would grow with the square of its length. The keys at a revision never
+/// change, so a cached count is never wrong. It is thread-safe.
 /// </summary>
 internal sealed class PageCounts
 {
-    /// <summary>The number of lists that can be read at the same time.</summary>
+    /// <summary>The number of cached counts, and so of paginated lists that can profit at the same time.</summary>
     private const int Lists = 64;
 
-    /// <summary>Fewer keys are counted quickly, and would only push out other records.</summary>
+    /// <summary>Smaller counts are not cached. They are quick to compute, and would only displace other entries.</summary>
     private const int LeastCount = 100;
 
-    /// <summary>In bytes. Longer keys are not kept, which limits the memory.</summary>
+    /// <summary>The maximum length of a cached key in bytes, which limits the memory of the cache.</summary>
     private const int MaxKey = 4096;
 
     private readonly Rest?[] _rests = new Rest?[Lists];
     private int _added;
 
     /// <summary>
-    /// Returns the number of keys at a revision, from an existing one to the end of a range; null if it is unknown.
+    /// Returns the number of keys at a revision from the key <paramref name="first"/> to the end of a range; null if it is not
+    /// cached.
     /// </summary>
     /// <param name="below">The exclusive end; null for an open range.</param>
     public long? Find(long revision, byte[] first, byte[]? below) => Array.Find(_rests, rest => rest?.Revision == revision
         && rest.First.AsSpan().SequenceEqual(first) && rest.Below.AsSpan().SequenceEqual(below))?.Count;
 
-    /// <summary>Records what <see cref="Find"/> returns, in the place of the oldest record.</summary>
+    /// <summary>Caches a count for <see cref="Find"/>. It replaces the oldest entry.</summary>
     public void Add(long revision, byte[] first, byte[]? below, long count)
     {
         if (count >= LeastCount && first.Length <= MaxKey && below is not { Length: > MaxKey })

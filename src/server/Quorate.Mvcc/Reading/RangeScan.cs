@@ -14,11 +14,15 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
     public const int BytesPerKey = 2048;
 
     /// <summary>
-    /// The number of keys in the first step. It is small, because that step runs before the call waits for a turn.
+    /// The number of keys in the first step. It is small, because that step runs at once, before the call waits for a turn of the
+    /// fair scheduler.
     /// </summary>
     public const int FirstBatch = 64;
 
-    /// <summary>The number of keys in each later step. The more rows are looked up together, the more are neighbours.</summary>
+    /// <summary>
+    /// The number of keys in each later step. The more rows are looked up together, the more of them are neighbours in the
+    /// database, which makes them quicker to find.
+    /// </summary>
     public const int Batch = 1024;
 
     public RowSet Rows { get; } = new(read, request.KeysOnly);
@@ -41,7 +45,8 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
     private bool Descends => request.SortOrder == SortOrder.Descend;
 
     /// <summary>
-    /// How many keys take part in the result. With a sort target but no sort order, etcd sorts only the first keys.
+    /// How many keys from the start of the range are candidates for the result. With a sort target but no sort order, etcd
+    /// applies the limit first and sorts only those keys, so the same is done here.
     /// </summary>
     private long Candidates => request switch
     {
@@ -158,7 +163,8 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
     }
 
     /// <summary>
-    /// Counts the keys of a range without visiting them. Returns null unless the index is that of the revision that is read.
+    /// Counts the keys of a range without visiting them. The index has counts only for its own revision, so this returns null if
+    /// another revision is read.
     /// </summary>
     private long? CountByIndex(byte[] start, byte[]? below) =>
         position == new ReadPosition(read.Revision) && read.Index.Since <= position.Main
@@ -187,7 +193,10 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
     private static bool IsWithin(long value, long least, long most) =>
         (least == 0 || value >= least) && (most == 0 || value <= most);
 
-    /// <summary>What a step has found for <see cref="RowSet.Add"/>.</summary>
+    /// <summary>
+    /// The revisions that one step has found, and their keys if the request is keys-only. They are passed to
+    /// <see cref="RowSet.Add"/>.
+    /// </summary>
     private readonly struct KeyBatch(bool keepsKeys)
     {
         private readonly List<Revision> _revisions = [];

@@ -10,7 +10,9 @@ internal readonly record struct ReadPosition(long Main, int Changes = int.MaxVal
 {
     public bool IsWholeRevision => Changes == int.MaxValue;
 
-    /// <summary>The highest revision at which a compaction keeps all rows of this moment.</summary>
+    /// <summary>
+    /// The highest revision at which the store can be compacted without losing a row that is visible at this position.
+    /// </summary>
     public long MaxCompaction => IsWholeRevision ? Main : Main - 1;
 
     /// <summary>Finds the revision that a key has at this moment. Returns false if the key does not exist then.</summary>

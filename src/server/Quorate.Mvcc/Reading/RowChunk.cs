@@ -4,8 +4,9 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// Some consecutive rows of a response, and how to find them again in a later view of the database. Rows in the order of the
-/// index need only their first key for that, so a list of any length takes little memory.
+/// Some consecutive rows of a response, with what is needed to find them again in a later view of the database. If the rows are
+/// those of consecutive keys in the index, the first key and the count are enough, so a response of any length takes little
+/// memory.
 /// </summary>
 internal sealed class RowChunk
 {

@@ -7,7 +7,10 @@ namespace Quorate.Mvcc.Reading;
 /// <param name="count">The number of rows from there on.</param>
 internal struct RowCursor(OpenRead read, RowChunk? first, int skipped, long count)
 {
-    /// <summary>Rows are stored by revision, so those of neighbouring keys are scattered over the file.</summary>
+    /// <summary>
+    /// How many rows ahead the cursor prefetches into the processor's cache. Rows are stored by revision, so those of
+    /// neighbouring keys are scattered over the file.
+    /// </summary>
     private const int Lookahead = 6;
 
     private RowChunk? _chunk = first;
@@ -16,7 +19,10 @@ internal struct RowCursor(OpenRead read, RowChunk? first, int skipped, long coun
 
     public readonly bool HasRow => _left > 0;
 
-    /// <summary>The caller must be inside <see cref="StateHold.Enter"/>. The row is valid only until it leaves.</summary>
+    /// <summary>
+    /// The current row. The caller must be inside <see cref="StateHold.Enter"/>, and the row is valid only until the caller
+    /// leaves that scope.
+    /// </summary>
     public readonly Row Row => (_chunk!.Rows ?? read.Load(_chunk))[_index];
 
     public void MoveNext()

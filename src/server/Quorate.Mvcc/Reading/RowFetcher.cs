@@ -8,7 +8,10 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>Finds the rows of revisions in a view of the database.</summary>
 internal static class RowFetcher
 {
-    /// <summary>About the number of cache misses that a processor can wait for at once.</summary>
+    /// <summary>
+    /// The number of rows that are looked up together. It is about the number of cache misses that a processor can wait for at
+    /// once.
+    /// </summary>
     private const int GroupSize = 16;
 
     /// <exception cref="Storage.StorageException">The database lacks the row.</exception>

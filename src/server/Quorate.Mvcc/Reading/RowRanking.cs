@@ -10,7 +10,9 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal sealed class RowRanking : IComparer<RowRanking.Candidate>
 {
-    /// <summary>In bytes: a place in the heap, which grows by doubling.</summary>
+    /// <summary>
+    /// The bytes that are charged for one element of the heap, including the spare room of an array that grows by doubling.
+    /// </summary>
     private const int PlaceSize = 64;
 
     private const int PlacesPerCharge = 256;
@@ -21,12 +23,14 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     private readonly bool _descends;
     private readonly long _capacity;
 
-    /// <summary>Its top is the candidate that comes last in the response.</summary>
+    /// <summary>
+    /// The candidates so far. The top of the heap is the one that would come last in the response, and so is dropped first.
+    /// </summary>
     private readonly PriorityQueue<bool, Candidate> _heap;
     private int _added;
     private long _comparedBytes;
 
-    /// <param name="capacity">The number of first keys that are wanted.</param>
+    /// <param name="capacity">The number of keys to keep: those that come first in the sort order.</param>
     public RowRanking(OpenRead read, ReadPosition position, SortTarget target, bool descends, long capacity)
     {
         _read = read;
@@ -103,7 +107,10 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         return work;
     }
 
-    /// <summary>Returns a number with the order of the sorted field. Of a value it has the first eight bytes.</summary>
+    /// <summary>
+    /// Returns a number that sorts like the field by which the range is sorted. For a value, it consists of the first eight
+    /// bytes, and ties are resolved by comparing the whole values.
+    /// </summary>
     private long FieldOf(in KeyEntry key, Revision revision)
     {
         switch (_target)
@@ -125,6 +132,6 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         }
     }
 
-    /// <param name="Number">Its place in the order of the keys.</param>
+    /// <param name="Number">The position of the key in key order, which breaks ties.</param>
     internal readonly record struct Candidate(long Field, object Holder, int Index, int Number);
 }

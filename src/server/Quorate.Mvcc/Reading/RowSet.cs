@@ -10,13 +10,13 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal sealed class RowSet(OpenRead read, bool keysOnly)
 {
-    /// <summary>In bytes: the objects of a chunk.</summary>
+    /// <summary>The memory overhead of one chunk in bytes.</summary>
     private const int ChunkSize = 128;
 
     private RowChunk? _first;
     private RowChunk? _last;
 
-    /// <summary>The rows of the first chunk that belong to an earlier set.</summary>
+    /// <summary>The number of rows at the start of the first chunk that <c>SplitOff</c> has moved to another set.</summary>
     private int _skipped;
 
     /// <summary>Whether the response must leave out the values.</summary>
@@ -87,7 +87,8 @@ internal sealed class RowSet(OpenRead read, bool keysOnly)
             bool fits = _skipped == 0 && taken.Count + chunk.Count <= maxCount && taken.Size + chunk.Size <= maxSize;
             if (!fits && _skipped == 0 && taken.Count >= RangeScan.Batch)
             {
-                // A large set ends with a whole chunk, whose size is known without a look at its rows.
+                // The set is large enough, so end it at the boundary of a chunk. Taking a part of the next chunk would mean
+                // loading its rows to measure them.
                 break;
             }
 

@@ -17,7 +17,7 @@ public sealed class SlowReads(TimeProvider time, long? memory = null)
     private const long MinMemory = 32 * 1024 * 1024;
     private const long MaxMemory = 1024 * 1024 * 1024;
 
-    /// <summary>In bytes per second.</summary>
+    /// <summary>The rate in bytes per second above which a client counts as fast, so that its response is not copied.</summary>
     private const double FastClient = 20_000_000;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);

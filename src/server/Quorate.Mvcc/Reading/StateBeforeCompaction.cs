@@ -5,8 +5,9 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// Briefly keeps the state from before a compaction, so that events which it overtakes still get their previous values. Nothing
-/// depends on it: etcd omits those values too (spec 02 §7). It is thread-safe.
+/// Briefly keeps the state from before a compaction, so that events which are still on their way to watchers get their previous
+/// values although those are compacted. Correctness does not depend on it: etcd omits such values too (spec 02 §7). It is
+/// thread-safe.
 /// </summary>
 /// <param name="isDispatched">Returns whether all compacted events are on their way to the watchers.</param>
 internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatched) : StateHold
@@ -18,7 +19,9 @@ internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatc
 
     public override (KeyIndexView? Index, BackendView View)? Memory => _view.Rows is { } rows ? (_view.Root, rows) : null;
 
-    /// <summary>Returns null unless the state has this revision. The caller must release the rows.</summary>
+    /// <summary>
+    /// Returns the kept state if the revision can be read from it; otherwise null. The caller must release the rows.
+    /// </summary>
     public StateView? Acquire(long revision)
     {
         using Lock.Scope step = Enter();

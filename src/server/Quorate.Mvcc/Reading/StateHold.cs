@@ -22,7 +22,10 @@ internal abstract class StateHold : IDisposable
     /// <summary>Whether another member needs it. Such holds are ended last, and with an <see cref="IOException"/>.</summary>
     public bool IsForPeer { get; init; }
 
-    /// <summary>Whether a long pause means that nobody will read on. Watchers are known to pause and continue.</summary>
+    /// <summary>
+    /// Whether the holder has made no progress for so long that it will probably never continue. Holds for watchers override
+    /// this, because watchers often pause and continue.
+    /// </summary>
     public virtual bool IsAbandoned => Idle > OldStates.AbandonedAfter;
 
     /// <summary>The time since the last progress. <see cref="OldStates"/> counts it up.</summary>
@@ -31,10 +34,10 @@ internal abstract class StateHold : IDisposable
     /// <summary>For how long the state has not been the newest. <see cref="OldStates"/> counts it up.</summary>
     public TimeSpan Age { get; set; }
 
-    /// <summary>What keeps pages of the database; null once the hold has ended.</summary>
+    /// <summary>The read transaction that keeps pages of the database from being reused; null once the hold has ended.</summary>
     public abstract BoltReadTransaction? Pages { get; }
 
-    /// <summary>What keeps memory; null if nothing does.</summary>
+    /// <summary>The views of the index and of the batches that the hold keeps in memory; null if it keeps none.</summary>
     public virtual (KeyIndexView? Index, BackendView View)? Memory => null;
 
     protected Lock Gate { get; } = new();
@@ -42,7 +45,10 @@ internal abstract class StateHold : IDisposable
     /// <summary>What to throw if the state is used after the hold has ended.</summary>
     protected Exception Failure => Volatile.Read(ref _failure) ?? new ObjectDisposedException(Holder);
 
-    /// <summary>Must be called before the holder waits for anything. Further calls do nothing.</summary>
+    /// <summary>
+    /// Subjects the hold to the limits of <c>OldStates</c>. It must be called before the holder waits for anything, or the state
+    /// could be kept without limit. Further calls do nothing.
+    /// </summary>
     public void Register(OldStates states)
     {
         if (_states is null)
@@ -63,7 +69,10 @@ internal abstract class StateHold : IDisposable
 
     public void ThrowIfEnded() => _ = Pages ?? throw Failure;
 
-    /// <summary>Moves to the newest state if that has what the holder needs. Returns whether nothing old is left.</summary>
+    /// <summary>
+    /// Moves the hold to the newest state if that still has what the holder needs. Returns true if the hold keeps nothing old
+    /// afterwards.
+    /// </summary>
     public virtual bool Renew(in StateView newest) => !HasOldPages(newest);
 
     public bool HasOldPages(in StateView newest) => Pages is { } own

@@ -3,11 +3,20 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The work that a feed has still to do, in the order of the revisions. Each piece of work is a sequence of steps, which yield
-/// their costs. If the feed cannot keep up, the backlog notes only which revisions it has left out. It is thread-safe.
+/// The queue of work that a <c>WatchFeed</c> has still to do, in the order of the revisions. Each piece of work is an iterator
+/// whose steps yield their costs. If the feed cannot keep up, the backlog drops new events and queues a gap instead: a note of
+/// the revisions that were left out, which the watchers then read from the store. It is thread-safe.
 /// </summary>
 /// <remarks>
-/// The methods that add work return true if the feed was idle. The caller must then call <see cref="WatchFeed.Run"/>.
+/// <para>
+/// A gap stands in the queue where its events would have stood, so the feed handles it before any later event or progress
+/// response. It grows only while it is the last item and the feed has not taken it. If it grew later, the feed might already have
+/// passed a watcher that needs the added revisions, and that watcher would miss them.
+/// </para>
+/// <para>
+/// The methods that add work return true if the feed was idle. The caller must then call <see cref="WatchFeed.Run"/>. Only one
+/// caller gets true until <c>Take</c> finds the queue empty, so work is neither run twice nor left waiting.
+/// </para>
 /// </remarks>
 internal sealed class Backlog(WatchFeed feed, Account account)
 {
@@ -20,7 +29,10 @@ internal sealed class Backlog(WatchFeed feed, Account account)
     private readonly Queue<(IEnumerator<int> Steps, long Bytes)> _work = new();
     private readonly Tally _memory = account.CountQueue(evict: null);
 
-    /// <summary>The revisions that were left out, as long as they are the last work in the queue; otherwise null.</summary>
+    /// <summary>
+    /// The gap at the end of the queue, which further revisions may still extend. It is null if the queue is empty or ends with
+    /// other work.
+    /// </summary>
     private Gap? _gap;
     private long _bytes;
     private long _revision;
@@ -42,7 +54,8 @@ internal sealed class Backlog(WatchFeed feed, Account account)
         long revision = events[0].Revision;
         lock (_lock)
         {
-            // The newest revision is not counted: all feeds share it, and it must be accepted however large it is.
+            // The size of the new events is not part of this check. All feeds share them, and a feed with an empty backlog must
+            // be able to accept a revision of any size.
             bool isFull = _bytes > Math.Min(MaxBytes, account.Budget.Limit / 8);
             if (_gap is not null || (revision != _revision && (isFull || !_memory.TryGrowTo(_bytes))))
             {

@@ -3,21 +3,31 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Reads the history for a caller's watchers that lag behind, in the caller's turns (spec 02 §7). A step serves all watchers at
-/// similar revisions, whichever stream they belong to. A watcher takes part only after its client has received everything sent
-/// earlier, so a slow client does not delay the others.
+/// Reads past events from the store for the watchers of one caller that lag behind (spec 02 §7). It works in steps, during the
+/// turns that the fair scheduler gives to that caller. One step serves all watchers at similar revisions, whichever stream they
+/// belong to. A watcher takes part only after its client has received everything sent earlier, so a slow client does not delay
+/// the others.
 /// </summary>
+/// <remarks>
+/// A step reads the store without the feed's lock. Meanwhile a watcher can be cancelled, or moved back because its queued events
+/// were dropped. So the step records each watcher's position before it reads, and <c>Deliver</c> uses the events only if the
+/// position is still the same. Otherwise the watcher would skip the dropped events. A watcher whose next revision can no longer
+/// be read is cancelled as compacted; it never continues silently at a later revision.
+/// </remarks>
 internal sealed class CatchUp(WatchFeed feed)
 {
     private const int MaxWatchers = 512;
 
-    /// <summary>The size in bytes of the events of a step. They are fewer when memory is short.</summary>
+    /// <summary>The limit in bytes for the events that one step sends. When memory is short, a sixteenth of it applies.</summary>
     private const int MaxBytes = 1024 * 1024;
 
-    /// <summary>Every fourth step serves the watchers that lag most. Otherwise they might never be served.</summary>
+    /// <summary>
+    /// One in this many steps serves the watchers that lag most. The other steps prefer those that lag least, and would otherwise
+    /// starve them.
+    /// </summary>
     private const int StepsPerLast = 4;
 
-    /// <summary>After this much work, catching up pauses.</summary>
+    /// <summary>The working time after which catching up pauses, to leave the processor to writes.</summary>
     private static readonly TimeSpan s_maxWork = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
@@ -28,7 +38,10 @@ internal sealed class CatchUp(WatchFeed feed)
 
     private readonly SortedSet<Watcher> _ready = new(LeastBehindFirst);
 
-    /// <summary>The watchers of the current step, which are in no sorted set.</summary>
+    /// <summary>
+    /// The watchers that the current step reads for. During the step they are neither in <c>_ready</c> nor in their stream's set
+    /// of lagging watchers.
+    /// </summary>
     private List<Watcher> _reading = [];
     private (long From, long Bytes)? _shortfall;
     private long _steps;
@@ -55,7 +68,8 @@ internal sealed class CatchUp(WatchFeed feed)
         }
         else
         {
-            // No step may be left that would make the stream's other watchers ready.
+            // The removed watcher may have been the only ready one of its stream. Then no step would visit the stream again, and
+            // its other lagging watchers would wait forever. So let one of them take its place.
             MakeReady(watcher.Stream, 1);
         }
     }
@@ -76,7 +90,10 @@ internal sealed class CatchUp(WatchFeed feed)
         }
     }
 
-    /// <summary>Returns the oldest revision from the first on at which a lagging watcher is; null if there is none.</summary>
+    /// <summary>
+    /// Returns the lowest revision, at or above <paramref name="first"/>, that a lagging watcher has to read next; null if there
+    /// is no such watcher.
+    /// </summary>
     public long? OldestFrom(long first, IEnumerable<WatchStream> streams) =>
         streams.Select(stream => stream.Lagging).Append(_ready).Where(set => set.Count > 0)
             .SelectMany(set => set.Reverse().Where(watcher => watcher.Next >= first).Take(1))
@@ -110,8 +127,9 @@ internal sealed class CatchUp(WatchFeed feed)
                 return;
             }
 
-            // Leave processor time to writes, which are more urgent. Each pause also begins a new job, so that a watcher that
-            // has been catching up for long does not wait for all lists of its caller.
+            // Pause to leave processor time to writes, which are more urgent. The scheduler ranks a job lower the longer it has
+            // run, so begin a new job after each pause. Otherwise a long catch-up would wait behind all large range requests of
+            // the same caller.
             worked += cost;
             if (wasRefused || worked >= s_maxWork)
             {
@@ -122,7 +140,10 @@ internal sealed class CatchUp(WatchFeed feed)
         }
     }
 
-    /// <summary>Runs a step in turns; returns null if no watcher was ready. Nothing here refers to its events later.</summary>
+    /// <summary>
+    /// Reads one part of the history and delivers it, awaiting a turn between watchers. Returns null if no watcher was ready. It
+    /// returns only the cost and not the part, so that the events can be collected during the following pause.
+    /// </summary>
     private async ValueTask<(TimeSpan Cost, bool WasRefused)?> StepAsync(Job job)
     {
         using HistoryPart? part = Read(isInTurn: true);
@@ -171,7 +192,8 @@ internal sealed class CatchUp(WatchFeed feed)
                 Deliver(taken.Watcher, taken.Next, part);
             }
 
-            // A stream for which the step had no events may have more watchers that lag.
+            // If the step queued nothing for this stream, its client will not read, and so will not make further watchers ready.
+            // Do that here, in case the stream has more that lag.
             MakeReady(taken.Watcher.Stream, 1);
             feed.IsInTurn = false;
             return true;
@@ -190,7 +212,8 @@ internal sealed class CatchUp(WatchFeed feed)
         }
         else if (watcher.Next != next || part.IsUnread)
         {
-            // Its earlier events were evicted in the meantime, or it has to wait for memory.
+            // Either the watcher was moved back during the read, because its queued events were dropped, or there was no memory
+            // for the read. In both cases a later step reads for it again.
             Add(watcher);
         }
         else if (next < part.First || (next == part.First && watcher.Stream.NeedsEveryDeletion) || watcher.StartsCompacted)

@@ -2,10 +2,13 @@ using System.Collections.Concurrent;
 
 namespace Quorate.Mvcc.Watching;
 
-/// <summary>The revisions that the applier has passed to the hub, and the memory that they hold. It is thread-safe.</summary>
+/// <summary>
+/// The queue of revisions that the applier has passed to the <c>WatchHub</c> and that the hub has not yet distributed. It also
+/// counts the memory that they hold. It is thread-safe.
+/// </summary>
 internal sealed class ChangeQueue
 {
-    /// <summary>In bytes: the objects of a change, without its row.</summary>
+    /// <summary>The memory overhead of one change in bytes, in addition to its key and its row.</summary>
     private const int ChangeSize = 128;
 
     private readonly ConcurrentQueue<Item> _items = new();

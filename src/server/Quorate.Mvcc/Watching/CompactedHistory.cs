@@ -6,16 +6,19 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Holds the rows from before each compaction until the watchers that were behind have read them. <see cref="OldStates"/> limits
-/// the cost; a watcher whose state it ends is cancelled as compacted. It is thread-safe.
+/// Keeps a view of the rows from before each compaction, so that watchers which were behind can still read the compacted
+/// revisions. <see cref="OldStates"/> limits the disk space and memory that these views keep. If it ends a view, the watchers
+/// that needed it are cancelled as compacted. It is thread-safe.
 /// </summary>
-/// <param name="isNeeded">Returns whether a watcher may still read from the first revision on, and before the second.</param>
+/// <param name="isNeeded">
+/// Returns whether a watcher may still read a revision from the first argument up to, but not including, the second.
+/// </param>
 internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool> isNeeded)
 {
-    /// <summary>The oldest is first. Only the applier thread replaces the array.</summary>
+    /// <summary>The kept views, oldest first. Only the applier thread replaces the array.</summary>
     private volatile State[] _states = [];
 
-    /// <summary>The applier calls it before it compacts at a revision.</summary>
+    /// <summary>Keeps the present rows. The applier calls this just before it compacts at the given revision.</summary>
     public void Keep(long compaction)
     {
         var state = new State(this, keyspace.BeginRead().View, compaction) { Holder = "watcher behind a compaction" };
@@ -24,12 +27,13 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
     }
 
     /// <summary>
-    /// Returns the oldest rows that have compacted revisions from a given one on, with the first and last revision that they
-    /// have; null if there are none. The caller must release the rows.
+    /// Returns the oldest kept view that precedes a compaction above the given revision, with the first and last revision that
+    /// can be read from it; null if there is none. The caller must release the view.
     /// </summary>
     public (BackendView Rows, long First, long Last)? Find(long revision)
     {
-        // The watcher is making progress towards all of these.
+        // The watcher will need each of these states in turn, so record progress for all of them. Otherwise the later ones would
+        // count as stalled, and be ended first.
         State[] ahead = Array.FindAll(_states, state => revision < state.Compaction);
         Array.ForEach(ahead, state => state.Touch());
         foreach (State state in ahead)
@@ -45,7 +49,10 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
 
     public void Clear() => Array.ForEach(_states, state => state.Dispose());
 
-    /// <summary>A watcher needs a state only if it can get there without a gap.</summary>
+    /// <summary>
+    /// Whether some watcher can still use a state. That includes a watcher at an earlier revision, but only if the kept states
+    /// from there on form an unbroken chain. Otherwise the watcher is cancelled before it reaches this state.
+    /// </summary>
     private bool IsNeeded(State state)
     {
         long first = state.First;

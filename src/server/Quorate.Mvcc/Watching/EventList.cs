@@ -5,8 +5,9 @@ namespace Quorate.Mvcc.Watching;
 
 /// <summary>Events in the order of their revisions, with their size. All watchers that want all of them share the list.</summary>
 /// <remarks>
-/// One small request can delete any number of keys, on all members at once. So a list holds only its first events
-/// itself, and the others as runs in pages that it shares with the lists of other ranges.
+/// One small request can delete any number of keys, and all members apply it at the same time. An object for each event could
+/// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in compact
+/// <c>EventPages</c>, which the lists of all watched ranges share, and the list records only which runs of them belong to it.
 /// </remarks>
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
@@ -22,10 +23,15 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     public int Count { get; private set; }
 
-    /// <summary>What the list keeps in memory.</summary>
+    /// <summary>
+    /// The object for which the memory budget is charged: the shared pages if the list uses any, otherwise the list itself.
+    /// </summary>
     public SharedEvents Held => _pages ?? (SharedEvents)this;
 
-    /// <summary>The size of the list itself in bytes if it is a selection, which only one watcher has; otherwise 0.</summary>
+    /// <summary>
+    /// The size in bytes of the list's own arrays if <c>SelectFor</c> made it for a single watcher; otherwise 0. The charge for
+    /// the shared events does not cover these arrays.
+    /// </summary>
     public long UncountedBytes { get; private set; }
 
     public WatchEvent this[int index]
@@ -37,8 +43,11 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         }
     }
 
-    /// <param name="pages">The same variable for all lists that are filled together. It is set when one needs pages.</param>
-    /// <param name="keys">As for <see cref="EventPages.Add"/>.</param>
+    /// <param name="pages">
+    /// The pages that all lists of one revision or one read share. The caller passes the same variable for each list. It is null
+    /// until the first list needs pages.
+    /// </param>
+    /// <param name="keys">The index in which deleted keys can be found, as for <see cref="EventPages.Add"/>.</param>
     public void Append(WatchEvent change, ref EventPages? pages, KeyIndexView? keys = null)
     {
         if (Count == _ownCount && Count < MostOwn && (Bytes < MostOwnBytes || !change.Change.IsDelete))
@@ -131,7 +140,8 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     private int IndexInPages(int index)
     {
-        // No run equals the probe, so the search gives the run after the wanted one.
+        // The search value sorts after every run that starts at or before the index, and equals none. So the search returns the
+        // complement of the following run's position.
         (int first, int inPages) = _runs![~_runs.BinarySearch((index, int.MaxValue)) - 1];
         return inPages + index - first;
     }

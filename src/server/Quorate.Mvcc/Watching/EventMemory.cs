@@ -3,12 +3,15 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Counts some events in the memory budget once, however many streams hold them, until the last holder leaves. The caller of the
-/// first holder is charged. It is thread-safe.
+/// The charge in the memory budget for events that several streams share. The events are charged once, to the account of the
+/// first holder, and the charge ends when the last holder leaves. It is thread-safe.
 /// </summary>
 internal sealed class EventMemory
 {
-    /// <summary>Events up to this size in bytes need no count of their own. The fixed charge of a stream covers them.</summary>
+    /// <summary>
+    /// Events up to this total size in bytes get no <c>EventMemory</c>. Each queue that holds them counts them as part of its own
+    /// size.
+    /// </summary>
     public const int SmallSize = 4096;
 
     private readonly Lock _lock = new();
@@ -23,8 +26,10 @@ internal sealed class EventMemory
 
     public long Bytes => _reservation.Bytes;
 
-    /// <summary>Reserves memory for a first holder; returns null if it has to wait.</summary>
-    /// <param name="holder">If it is a queue, an eviction calls its <see cref="OutputQueue.Lose"/>.</param>
+    /// <summary>Reserves memory for events, with their first holder. Returns null if the budget has no room now.</summary>
+    /// <param name="holder">
+    /// The object that keeps the events. If it is an output queue, an eviction calls its <see cref="OutputQueue.Lose"/>.
+    /// </param>
     public static EventMemory? TryReserve(Account account, object holder, long bytes)
     {
         var memory = new EventMemory(account, holder);
@@ -57,7 +62,7 @@ internal sealed class EventMemory
         }
     }
 
-    /// <summary>Gives back what exceeds this size in bytes.</summary>
+    /// <summary>Reduces the reservation to this size in bytes, and returns the rest to the budget.</summary>
     public void ShrinkTo(long bytes) => _reservation.Remove(Math.Max(0, Bytes - bytes));
 
     /// <summary>Records that a client has received a part of the events.</summary>

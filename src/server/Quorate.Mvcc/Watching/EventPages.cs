@@ -3,12 +3,12 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Holds the events of long lists once, however many watched ranges they belong to. A large deletion only refers to its keys,
-/// which the index has anyway, and its events are made as they are read.
+/// Stores the events of long <c>EventList</c> objects once, however many watched ranges they belong to. For a large deletion it
+/// stores only references to the keys, which the index holds anyway, and creates each event object when it is read.
 /// </summary>
 internal sealed class EventPages : SharedEvents
 {
-    /// <summary>Each is an event or a list of <see cref="Tombstones"/>.</summary>
+    /// <summary>Each page is either a single <c>WatchEvent</c> or a list of <see cref="Tombstones"/>.</summary>
     private readonly List<object> _pages = [];
 
     /// <summary>The index of each page's first event.</summary>
@@ -27,8 +27,13 @@ internal sealed class EventPages : SharedEvents
         }
     }
 
-    /// <summary>Adds an event unless it is the last one already, and returns its index.</summary>
-    /// <param name="keys">Where to find a deleted key. One that is not there stays in memory as a copy.</param>
+    /// <summary>
+    /// Adds an event and returns its index. If another list has just added the same event, it returns the existing index.
+    /// </summary>
+    /// <param name="keys">
+    /// The index in which to find a deleted key, so that the page can refer to it. If the key is not there, the page keeps the
+    /// event's own copy of the key.
+    /// </param>
     public int Add(WatchEvent change, KeyIndexView? keys)
     {
         if (change == _last)

@@ -1,20 +1,22 @@
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The groups of watchers by route. Those of one route form a linked list. Joining and leaving take constant time, however many
-/// callers watch the route. The hub's lock guards it.
+/// Finds the groups of watchers by their <c>Route</c>. Each caller that watches a route has one group, and the groups of a route
+/// form a linked list. Joining and leaving take constant time, however many callers watch the route. The hub's lock guards it.
 /// </summary>
 internal sealed class GroupTable
 {
     private readonly RouteTable<WatchGroup> _first = new();
 
-    /// <summary>Most routes have one caller, and take no room here.</summary>
+    /// <summary>All groups except the first of each route. Most routes have only one caller, and so need no entry here.</summary>
     private readonly Dictionary<(Route, WatchFeed), WatchGroup> _others = [];
 
     /// <summary>Fills the list with the first group of each route that a key belongs to.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> found) => _first.Find(key, found);
 
-    /// <summary>Adds a member to a feed's group on a route, and returns the group.</summary>
+    /// <summary>
+    /// Counts one more watcher in a feed's group on a route, and returns the group. It creates the group if necessary.
+    /// </summary>
     public WatchGroup Join(Route route, WatchFeed feed)
     {
         WatchGroup first = _first[route] ??= new WatchGroup(feed);

@@ -6,16 +6,24 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The events that one step of catching up reads from the store for some watchers. It has only whole revisions. Their memory is
-/// reserved before they are read.
+/// The events that one step of <c>CatchUp</c> reads from the store for some watchers. Their memory is reserved before they are
+/// read.
 /// </summary>
+/// <remarks>
+/// A part contains only whole revisions: if a revision does not fit, all its events are removed again. A watcher's position is a
+/// main revision, and so is the point at which a client resumes a watch. Neither can express half a revision, so the other half
+/// would be lost or the first half repeated.
+/// </remarks>
 internal sealed class HistoryPart : IDisposable
 {
     public const int MaxRevisions = 1000;
 
     private const int MaxRows = 4 * MaxRevisions;
 
-    /// <summary>Up to this number of watchers on a route, rows that none of them wants are left out.</summary>
+    /// <summary>
+    /// If a route has at most this many watchers, each row is tested against their ranges and filters, and skipped if none wants
+    /// it. With more watchers, all rows of the route are collected without that test.
+    /// </summary>
     private const int FewWatchers = 8;
 
     private readonly Dictionary<WatchGroup, Interest> _interests = [];
@@ -61,7 +69,10 @@ internal sealed class HistoryPart : IDisposable
 
     public long Compacted { get; private set; }
 
-    /// <summary>The first revision that can be read. In <see cref="CompactedHistory"/> it is before the compaction.</summary>
+    /// <summary>
+    /// The first revision that can be read. It is that of the last compaction, or an earlier one if the rows come from
+    /// <see cref="CompactedHistory"/>.
+    /// </summary>
     public long First { get; private set; }
 
     /// <summary>The last revision that was read.</summary>
@@ -79,7 +90,9 @@ internal sealed class HistoryPart : IDisposable
     /// <summary>Whether the memory budget had no room to read the first revision. The part then has no events.</summary>
     public bool IsUnread => Shortfall is not null;
 
-    /// <summary>If it is unread: where it starts, and the bytes that it needs.</summary>
+    /// <summary>
+    /// If there was no memory to read the first revision: that revision, and the bytes that it needs. Otherwise null.
+    /// </summary>
     public (long From, long Bytes)? Shortfall { get; private set; }
 
     /// <summary>Returns the events that a watcher wants and has not received yet; null if there are none.</summary>
@@ -90,14 +103,19 @@ internal sealed class HistoryPart : IDisposable
         return events;
     }
 
-    /// <summary>Leaves the memory to the queues that have taken events.</summary>
+    /// <summary>
+    /// Gives up this part's share in the reservation. The memory stays charged for as long as an output queue holds the events.
+    /// </summary>
     public void Dispose()
     {
         _memory?.Leave(this);
         _memory = null;
     }
 
-    /// <param name="shortfall">That of an earlier part. It saves measuring a large revision again at each retry.</param>
+    /// <param name="shortfall">
+    /// The <c>Shortfall</c> of the previous part. If this part starts at the same revision, its size is then known, and it need
+    /// not be measured again at each retry.
+    /// </param>
     public void Read(WatchHub hub, Account account, (long From, long Bytes)? shortfall)
     {
         const double BytesPerMicrosecond = 250;
@@ -110,7 +128,8 @@ internal sealed class HistoryPart : IDisposable
             {
                 (BackendView rows, First, _last) = kept ?? (reading.Rows, reading.Compacted, reading.Revision);
 
-                // A compaction may have come in between, whose state is newer than the reading.
+                // A compaction may have happened since BeginRead. The view that was kept for it is then newer than the reading,
+                // so report the higher revisions of the two.
                 (Revision, Compacted) = (Math.Max(reading.Revision, _last), Math.Max(reading.Compacted, First));
                 long needed = shortfall?.From == _from && _from >= First ? shortfall.Value.Bytes : 0;
                 long bytes = Math.Min(ReserveAndCollect(hub, rows, reading.Root, account, needed), _maxBytes);
@@ -128,7 +147,7 @@ internal sealed class HistoryPart : IDisposable
         }
     }
 
-    /// <summary>Returns the number of bytes that will be sent.</summary>
+    /// <summary>Reserves memory and collects the events. Returns the number of bytes that will be sent.</summary>
     /// <param name="size">The size in bytes of the first revision; 0 if it is not known.</param>
     private long ReserveAndCollect(WatchHub hub, BackendView store, KeyIndexView keys, Account account, long size)
     {
@@ -137,7 +156,8 @@ internal sealed class HistoryPart : IDisposable
         {
             room = Math.Min(2 * _maxBytes, account.Budget.QueueLimit / 16);
 
-            // The room may not be needed, so it is not worth evicting anything.
+            // The size of the events is not known yet, and this reservation is only a guess. So make it only if the budget has
+            // ample room, and do not evict other clients' events for it.
             bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
             _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
             room = _memory is null ? EventMemory.SmallSize : room;
@@ -146,11 +166,13 @@ internal sealed class HistoryPart : IDisposable
 
         while (size > room)
         {
-            // The first revision alone is larger than that.
+            // The first revision alone is larger than the room. Release the reservation, and ask for the measured size.
             Dispose();
             if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapPart.Calls))
             {
-                // The index may have lost the keys of this deletion, and their copies would not fit. So it counts as compacted.
+                // The revision is compacted already, so the index may no longer have the keys that it deleted. Each event would
+                // then need a copy of its key, and the heap has no room for those. So treat the revision as unreadable, which
+                // cancels its watchers as compacted.
                 (First, Through) = (Compacted + 1, Compacted);
                 return 0;
             }
@@ -204,7 +226,7 @@ internal sealed class HistoryPart : IDisposable
                     continue;
                 }
 
-                // Further routes share the event.
+                // Only the first route pays for the event. Each further route shares it, and adds only a reference.
                 (size, needed) = (size + needed, IntPtr.Size);
                 if (size <= room)
                 {

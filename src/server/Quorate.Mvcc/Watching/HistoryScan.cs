@@ -5,14 +5,20 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Visits the rows of some key ranges in the order of their revisions. Where another scan has left a segment, it fetches only
-/// those rows. Elsewhere it visits all rows, and leaves a segment itself. So callers share one scan without waiting for each
-/// other, whenever they come and wherever they start.
+/// Visits the rows of some key ranges in the order of their revisions. The database is ordered by revision, so finding them
+/// normally means reading all rows. Where an earlier scan has left a <c>HistorySegment</c> in the cache, this scan looks up its
+/// keys there and fetches only the matching rows. Elsewhere it reads all rows, and may leave a segment itself. So callers share
+/// the work of scanning without waiting for each other, whenever and wherever they start.
 /// </summary>
-/// <param name="compacted">The store may lack rows up to this revision.</param>
+/// <param name="compacted">
+/// The revision of the last compaction. The store may lack rows up to it, so no segment is made for them.
+/// </param>
 internal sealed class HistoryScan(SegmentCache cache, BackendView store, long compacted, List<KeyRange> ranges, RowVisitor visit)
 {
-    /// <summary>Fewer rows are cheap to scan again. Without a minimum, each caller would add a segment for the newest.</summary>
+    /// <summary>
+    /// A segment with fewer rows is not cached, because so few rows are cheap to scan again. Without a minimum, each caller would
+    /// add a tiny segment for the newest revisions.
+    /// </summary>
     private const int MinSegmentRows = 64;
 
     private const int MaxSearches = 2048;
@@ -20,7 +26,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
     private readonly List<Revision> _found = [];
     private readonly BoltFinder? _finder = store.Finder();
 
-    /// <summary>The next row to visit, and the first that is not visited.</summary>
+    /// <summary>The range of rows that remains to be visited: the next row, and the exclusive end.</summary>
     private (Revision Next, Revision End) _rows;
 
     private bool _isStopped;

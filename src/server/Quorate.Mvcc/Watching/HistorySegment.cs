@@ -4,15 +4,18 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The keys of some consecutive rows of the history, sorted, each with its revision. One thread fills and seals it. After that,
-/// any thread may search it.
+/// A small index of some consecutive rows of the history: their keys in sorted order, each with its revision. It lets a scan find
+/// the rows of a key range without reading the others. One thread fills and seals the segment. After that, any thread may search
+/// it.
 /// </summary>
 internal sealed class HistorySegment(Revision start)
 {
-    /// <summary>Longer keys are cut, so a search may also find rows outside its range.</summary>
+    /// <summary>
+    /// Keys are truncated to this length in bytes. A search may therefore also return some rows outside its range.
+    /// </summary>
     private const int MaxKeyLength = byte.MaxValue;
 
-    /// <summary>Fetching a single row costs about as much as scanning this many.</summary>
+    /// <summary>Fetching a single row by its revision costs about as much as scanning this many consecutive rows.</summary>
     private const int RowsPerFetch = 4;
 
     private readonly List<Entry> _entries = [];
@@ -20,7 +23,7 @@ internal sealed class HistorySegment(Revision start)
 
     public Revision Start => start;
 
-    /// <summary>Exclusive.</summary>
+    /// <summary>The exclusive end of the rows that the segment covers.</summary>
     public Revision End { get; private set; }
 
     public int Count => _entries.Count;

@@ -3,15 +3,16 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The responses that wait for the client of a stream, and the one that is being sent. Their memory is counted until they are
-/// sent. If the budget takes it back, the events are dropped, and their watchers read them from the store later. The lock of the
-/// feed guards it.
+/// The responses that wait for the client of a stream, and the one that is being sent. The memory budget counts them until they
+/// are sent. If the budget evicts the queue, the waiting events are dropped, and their watchers read them from the store later.
+/// The lock of the feed guards it.
 /// </summary>
 internal sealed class OutputQueue
 {
     /// <summary>
-    /// A client that is this many revisions behind gets larger responses from the store. A single revision can have thousands of
-    /// responses, one for each watcher.
+    /// The queue takes no more events once it has this many responses and they span this many revisions. Its watchers then catch
+    /// up from the store, which sends many revisions in one response. The number of responses alone is no sign of lag, because a
+    /// single revision can cause one for each of thousands of watchers.
     /// </summary>
     private const int MaxRevisions = 128;
 
@@ -50,7 +51,10 @@ internal sealed class OutputQueue
 
     public int EventCount => _outputs.Sum(entry => entry.Output.Events.Count);
 
-    /// <summary>Whether the client has taken everything, so that it is worth reading the history for it.</summary>
+    /// <summary>
+    /// Whether the client has taken all responses, so that it is worth reading the history for it. After an eviction it is false
+    /// until the client reads again.
+    /// </summary>
     public bool IsDrained => _outputs.Count == 0 && !_wasEvicted && !IsClosed;
 
     public bool IsClosed { get; private set; }
@@ -87,7 +91,10 @@ internal sealed class OutputQueue
         return true;
     }
 
-    /// <summary>Adds a response without events. It cannot be refused, so the caller must limit their number.</summary>
+    /// <summary>
+    /// Adds a response without events, such as the confirmation of a watch. It is queued even if memory is short, so the caller
+    /// must limit the number of such responses.
+    /// </summary>
     public void AddAnswer(WatchOutput answer)
     {
         if (!IsClosed)
@@ -135,7 +142,10 @@ internal sealed class OutputQueue
         _sending.List?.Touch();
     }
 
-    /// <summary>Gives up what the budget has taken back. The caller must hold no lock.</summary>
+    /// <summary>
+    /// Handles the eviction of shared events by the memory budget. It drops the waiting events if the evicted ones are among
+    /// them, and calls <c>SendingEvicted</c> if they are being sent. The caller must hold no lock.
+    /// </summary>
     public void Lose(EventMemory memory)
     {
         bool isSending;
@@ -158,7 +168,8 @@ internal sealed class OutputQueue
     public Task WaitAsync() => (_arrived ??= new TaskCompletionSource()).Task;
 
     /// <summary>
-    /// Resumes the reader. During the caller's turn that takes a turn too, or many streams would fill the thread pool.
+    /// Resumes the task that waits for a response. If this thread is in a turn of the fair scheduler, that task is scheduled as a
+    /// turn of the same caller. Otherwise a caller with many streams could flood the thread pool.
     /// </summary>
     public void Wake()
     {
@@ -224,9 +235,15 @@ internal sealed class OutputQueue
     }
 
     /// <summary>
-    /// Drops the events, and the progress responses, which would otherwise overtake them. One at the front stays, because the
-    /// reader may be waiting to send it together with the last response.
+    /// Drops all waiting events to free their memory, and moves each affected watcher back to its first dropped revision. It
+    /// reads the events from the store later, so none is lost.
     /// </summary>
+    /// <remarks>
+    /// Progress responses are dropped too. One that stayed would arrive before the events that are read again, and a client that
+    /// resumed at its revision would skip them. A progress response at the front of the queue follows no dropped event, so it is
+    /// still true. It must stay, because the sender may have seen it and be waiting to send it together with the previous
+    /// response. Responses that confirm or cancel a watch also stay, because nothing would repeat them.
+    /// </remarks>
     private void Drop()
     {
         Entry[] outputs = [.. _outputs];
@@ -246,15 +263,21 @@ internal sealed class OutputQueue
             }
         }
 
-        // The reader may have emptied the queue since the budget chose it.
+        // The reader may have emptied the queue and begun to wait since the budget chose it for eviction. Wake the reader,
+        // because catching up resumes only after its next call of Take.
         Wake();
     }
 
-    /// <param name="Watcher">Null for a response without events.</param>
-    /// <param name="Shared">Counts the events; null if they are small, and the queue counts them.</param>
+    /// <param name="Watcher">The watcher that the events are for; null for a response without events.</param>
+    /// <param name="Shared">
+    /// The charge for the events in the memory budget; null if they are small and count as part of the queue.
+    /// </param>
     private readonly record struct Entry(WatchOutput Output, Watcher? Watcher, long Bytes, EventMemory? Shared)
     {
-        /// <summary>Counts the watcher's own list of shared events; null if it has none, or a small one.</summary>
+        /// <summary>
+        /// The charge for the list that selects this watcher's events from the shared ones; null if there is no such list, or
+        /// only a small one.
+        /// </summary>
         public EventMemory? List { get; init; }
 
         public long OwnBytes => Shared is null ? Bytes : Overhead;

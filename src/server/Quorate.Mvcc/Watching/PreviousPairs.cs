@@ -13,7 +13,10 @@ internal sealed class PreviousPairs : IDisposable
     private readonly long _compacted;
 
     /// <param name="firstRevision">The revision of the oldest event.</param>
-    /// <param name="isLive">As <see cref="WatchOutput.IsLive"/>. Such events may use the state before a compaction.</param>
+    /// <param name="isLive">
+    /// The value of <see cref="WatchOutput.IsLive"/>. If a compaction has overtaken live events, their previous pairs may be read
+    /// from the state that was kept before it.
+    /// </param>
     public PreviousPairs(Keyspace keyspace, long firstRevision, bool isLive = false)
     {
         StateView view = keyspace.BeginRead().View;

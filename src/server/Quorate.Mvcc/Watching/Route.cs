@@ -2,16 +2,25 @@ using Quorate.Mvcc.Backing;
 
 namespace Quorate.Mvcc.Watching;
 
-/// <summary>A single key or a prefix, under which a hash lookup finds watchers.</summary>
+/// <summary>
+/// A single key or a key prefix, under which watchers are registered. The watchers of a changed key are found by hash lookups of
+/// the key and of its prefixes.
+/// </summary>
 internal readonly record struct Route(byte[] Key, bool IsPrefix)
 {
-    /// <summary>Each length of a prefix costs one lookup for each change, so the lengths are limited.</summary>
+    /// <summary>
+    /// The maximum length of a route's prefix in bytes. Each distinct length in use costs one lookup for every changed key, so a
+    /// longer prefix is truncated.
+    /// </summary>
     private const int MaxPrefixLength = 256;
 
     /// <summary>
-    /// Returns the route of a range. Unless the range is a key or a prefix, that is a prefix that all its keys have.
+    /// Returns the route of a range. For a range that is neither a single key nor a prefix, the route is a prefix that all its
+    /// keys share.
     /// </summary>
-    /// <param name="isExact">Whether the range has all keys of the route.</param>
+    /// <param name="isExact">
+    /// Whether every key of the route is in the range. If not, the route's events must be filtered for the watcher.
+    /// </param>
     public static Route Of(KeyRange range, out bool isExact)
     {
         if (range.IsSingleKey)

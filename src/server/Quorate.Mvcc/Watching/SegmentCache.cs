@@ -3,18 +3,18 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The segments that scans of the history have left for later ones. They stay true, because rows never change and a compaction
-/// only removes some. It is thread-safe.
+/// Caches the <c>HistorySegment</c> objects that scans of the history have built, for later scans. A segment never misses a row,
+/// because rows never change and a compaction only removes some. It is thread-safe.
 /// </summary>
 /// <param name="limit">Returns the size in bytes from which it takes no more segments.</param>
 internal sealed class SegmentCache(Func<long> limit)
 {
     private readonly Lock _lock = new();
 
-    /// <summary>By their start. Those of concurrent scans may overlap.</summary>
+    /// <summary>The segments, sorted by their first revision. Segments of concurrent scans may overlap.</summary>
     private readonly List<HistorySegment> _segments = [];
 
-    /// <summary>The furthest that a scan has come.</summary>
+    /// <summary>The highest revision that any scan has reached since the cache was cleared.</summary>
     private Revision _scanned;
 
     public long Bytes { get; private set; }
@@ -30,7 +30,10 @@ internal sealed class SegmentCache(Func<long> limit)
         }
     }
 
-    /// <summary>Whether a scan from a row on should leave a segment. A lone watcher never goes back, and leaves none.</summary>
+    /// <summary>
+    /// Whether a scan that starts at a row should build a segment. That is so only if the cache has room and some scan has passed
+    /// the row before. A single watcher reads each row only once, so it builds no segments.
+    /// </summary>
     public bool Wants(Revision row)
     {
         lock (_lock)

@@ -8,10 +8,15 @@ internal abstract class SharedEvents
     /// <summary>The approximate memory use in bytes, or more.</summary>
     public long Bytes { get; set; }
 
-    /// <summary>What counts the events, or did so last; null if nothing has.</summary>
+    /// <summary>
+    /// The most recent charge for these events in the memory budget, which may have ended; null if they were never charged.
+    /// </summary>
     public EventMemory? Memory { get; set; }
 
-    /// <summary>Counts the events for a queue, unless they are counted already. Returns null if memory is short.</summary>
+    /// <summary>
+    /// Adds a queue as a holder of the events, and charges them to the account unless they are charged already. Returns null if
+    /// memory is short.
+    /// </summary>
     public EventMemory? TryHold(Account account, OutputQueue queue)
     {
         lock (this)

@@ -3,29 +3,47 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// Delivers events to all watchers of one caller. A little work is done at once, on the thread that brings it. More than that is
-/// done in the caller's turns, so a caller with very many watchers delays only its own events.
+/// Delivers events to all watchers of one caller. A small amount of work is done at once, on the thread that brings it. The rest
+/// is done in the turns that the fair scheduler gives to the caller, so a caller with very many watchers delays only its own
+/// events.
 /// </summary>
-/// <remarks>Its lock guards the caller's streams and watchers. Each step of work runs under it.</remarks>
+/// <remarks>
+/// <para>
+/// A watcher must get each of its events exactly once, in the order of the revisions, or be told that its watch has ended. The
+/// invariant is that all its events before <c>Watcher.Next</c> have been queued for the client, and no later ones. A synced
+/// watcher gets the later ones from the backlog, and a lagging watcher reads them from the store. Both sources skip the revisions
+/// before <c>Next</c>, so no event is repeated when a watcher changes between them.
+/// </para>
+/// <para>
+/// No event is lost at such a change either. A watcher becomes synced only if the hub has not yet begun to distribute the
+/// revision <c>Next</c> (see <c>Sync</c>). From then on, each revision that concerns the watcher reaches the backlog in order,
+/// either as events or as a gap. At a gap, or if the client's queue is full, the watcher returns to the store at the first
+/// revision that it has not received.
+/// </para>
+/// <para>The feed's lock guards the caller's streams and watchers. Each step of work runs under it.</para>
+/// </remarks>
 internal sealed class WatchFeed
 {
     /// <summary>
-    /// The budget expects that what it counts takes several times as much in buffers and garbage. Watchers have neither, so only
-    /// this fraction of their size is counted.
+    /// A watcher is charged to the memory budget with its size divided by this number. The budget assumes that each byte it
+    /// counts causes several more in buffers and garbage, which is not so for watchers.
     /// </summary>
     private const int SizeDivisor = 2;
 
     /// <summary>The approximate size in bytes of a watcher without its keys.</summary>
     private const int WatcherSize = 280;
 
-    /// <summary>The work in one step, and the most that is done outside a turn. A unit is the delivery to one watcher.</summary>
+    /// <summary>
+    /// The amount of work in one step, which is also the most that is done outside a turn of the scheduler. The unit is the cost
+    /// of one delivery to one watcher.
+    /// </summary>
     private const int StepCost = 128;
 
     private readonly HashSet<WatchStream> _streams = [];
     private readonly Tally _watcherMemory;
     private IEnumerator<int>? _work;
 
-    /// <summary>The backlog has nothing before this revision.</summary>
+    /// <summary>The revision that the feed has reached in its backlog. All earlier revisions have been handled.</summary>
     private long _reached;
     private long _created;
     private int _watchers;
@@ -49,10 +67,12 @@ internal sealed class WatchFeed
 
     public CatchUp CatchUp { get; }
 
-    /// <summary>The hub's lock guards it.</summary>
+    /// <summary>The number of open streams. The hub's lock guards it.</summary>
     public int StreamCount { get; set; }
 
-    /// <summary>Whether the thread that holds the lock runs in a turn of the caller.</summary>
+    /// <summary>
+    /// Whether the thread that holds the lock is running in one of the turns that the fair scheduler gives to this caller.
+    /// </summary>
     public bool IsInTurn { get; set; }
 
     public int PendingEventCount
@@ -88,7 +108,10 @@ internal sealed class WatchFeed
         return stream;
     }
 
-    /// <summary>Whether a watcher may have to read from the store at a revision from the first on, and before the end.</summary>
+    /// <summary>
+    /// Whether a watcher may still have to read a revision from the store that is at least <paramref name="first"/> and below
+    /// <paramref name="end"/>. Waiting work counts too, because it can make a synced watcher fall behind.
+    /// </summary>
     public bool MayRead(long first, long end)
     {
         lock (Lock)
@@ -97,7 +120,10 @@ internal sealed class WatchFeed
         }
     }
 
-    /// <summary>Works off the backlog. Only the one who has found the feed idle may call this, and must hold no lock.</summary>
+    /// <summary>
+    /// Processes the backlog. Only the caller for which the backlog has reported an idle feed may call this, and it must hold no
+    /// lock.
+    /// </summary>
     public void Run()
     {
         try
@@ -115,7 +141,8 @@ internal sealed class WatchFeed
         }
         catch (Exception error)
         {
-            // The backlog stays busy, so the feed would never run again.
+            // After an exception the backlog is still marked as busy, so nobody would run this feed again, and its watchers would
+            // silently get no more events. Report the failure to the supervisor.
             Hub.Supervisor.Fail(WatchHub.TaskName, error);
             throw;
         }
@@ -124,7 +151,10 @@ internal sealed class WatchFeed
     /// <summary>Returns a unique number for a new watcher. The caller must hold the lock, as for all following methods.</summary>
     public long NextNumber() => ++_created;
 
-    /// <summary>Adds a new watcher; returns false if there is no memory for it. It counts like a stream.</summary>
+    /// <summary>
+    /// Adds a new watcher; returns false if there is no memory for it. Like a new stream, it must leave some of the budget free
+    /// for short calls.
+    /// </summary>
     public bool TryAdd(Watcher watcher)
     {
         if (!_watcherMemory.TryAdd(BytesOf(watcher), Account.Budget.StreamHeadroom))
@@ -150,6 +180,13 @@ internal sealed class WatchFeed
     /// <summary>
     /// Marks a watcher as synced if it has received everything so far. Otherwise lets it catch up from the store.
     /// </summary>
+    /// <remarks>
+    /// The watcher is already registered with the hub, and the hub advances <c>Dispatched</c> before it passes a revision to any
+    /// feed. So if <c>Next</c> is above <c>Dispatched</c>, this feed has not yet handled any revision that the watcher needs. The
+    /// hub may add one to the backlog at any moment, but delivering it takes the feed's lock, which is held here until the
+    /// watcher has joined its group. Without that lock, the revision could be delivered between the comparison and the joining,
+    /// and the watcher would miss it.
+    /// </remarks>
     public void Sync(Watcher watcher)
     {
         if (watcher.Next > Hub.Dispatched && !watcher.StartsCompacted)
@@ -164,7 +201,7 @@ internal sealed class WatchFeed
         }
     }
 
-    /// <summary>Lets a watcher read the events from a revision on from the store.</summary>
+    /// <summary>Sets the next revision of a watcher, and lets it read the events from there on from the store.</summary>
     public void MoveToCatchUp(Watcher watcher, long next)
     {
         Detach(watcher);
@@ -178,10 +215,13 @@ internal sealed class WatchFeed
     /// <summary>The steps that queue the events of one revision for the synced watchers of a group.</summary>
     public IEnumerator<int> Deliver(WatchGroup group, EventList events)
     {
-        // A large revision is filtered in a turn, and not on the hub's thread.
+        // Report a cost before doing anything. For a large revision this ends the step, so that the filtering runs in a turn of
+        // the caller and not on the hub's thread.
         yield return events.Count / 16;
 
-        // Watchers may come and go between steps. One that is visited twice has already moved past the revision.
+        // Watchers may join and leave the group between steps. Leaving moves the last watcher to the free index, so a loop from
+        // the end misses none, but may visit one twice. That is harmless: its Next is then past this revision, and nothing is
+        // selected.
         long revision = _reached = events[0].Revision;
         for (int index = group.Count - 1; index >= 0; index = Math.Min(index, group.Count) - 1)
         {
@@ -202,7 +242,10 @@ internal sealed class WatchFeed
         }
     }
 
-    /// <summary>The steps that let all synced watchers read some revisions from the store.</summary>
+    /// <summary>
+    /// The steps that handle a gap in the backlog. Each synced watcher that still needs a revision of the gap begins to read from
+    /// the store.
+    /// </summary>
     public IEnumerator<int> FallBehind(long from, Func<long> through)
     {
         _reached = from;
@@ -250,7 +293,10 @@ internal sealed class WatchFeed
         }
     }
 
-    /// <summary>Runs one step unless that means waiting for the lock, because this thread also serves other callers.</summary>
+    /// <summary>
+    /// Runs one step on this thread, and returns true if that has emptied the backlog. It gives up if the lock is not free at
+    /// once, because this thread also serves other callers.
+    /// </summary>
     private bool TryFinishAtOnce()
     {
         SpinWait spin = default;
@@ -276,7 +322,8 @@ internal sealed class WatchFeed
 
     private async Task RunInTurnsAsync()
     {
-        // A job that has run for long waits for all shorter ones of its account. Events must not, so each turn is a new job.
+        // The scheduler ranks a job that has run for long below the shorter jobs of its account. Events must not be delayed like
+        // that, so start a new job for each turn.
         Job job = Account.StartJob();
         do
         {

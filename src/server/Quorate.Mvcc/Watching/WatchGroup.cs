@@ -1,8 +1,8 @@
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The watchers of one caller on one route. The list has those that are synced, and the lock of their feed guards it. The hub's
-/// lock guards the properties.
+/// The watchers of one caller on one route. The list itself contains only the synced ones, and the lock of their feed guards it.
+/// The hub's lock guards the properties.
 /// </summary>
 internal sealed class WatchGroup(WatchFeed feed) : List<Watcher>(1)
 {

@@ -12,8 +12,9 @@ namespace Quorate.Mvcc.Watching;
 /// number of watchers that a caller has.
 /// </summary>
 /// <remarks>
-/// The applier thread adds to the queue, which is thread-safe. The lock guards everything else. It may be taken while the lock of
-/// a feed is held, but not the other way round.
+/// Revisions reach each feed in order, because only the applier adds to the queue, and each revision is removed and passed to all
+/// feeds, as events or as a gap, under the lock. <c>WatchFeed</c> explains why each watcher then gets every event once. The lock
+/// guards all but the thread-safe queue. It may be taken under the lock of a feed, but not the other way round.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchHub
@@ -21,19 +22,26 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
-    /// <summary>A route is busy if both its callers and its queued revisions exceed this number.</summary>
+    /// <summary>
+    /// A route is busy if more than this many callers watch it and more than this many queued revisions change it.
+    /// </summary>
     private const int BusyThreshold = 16;
 
-    /// <summary>Segments serve a wave of reconnecting clients. A longer wave pays one more scan for each period.</summary>
+    /// <summary>
+    /// How often the cache of history segments is cleared. It serves clients that reconnect at about the same time. If they keep
+    /// coming for longer, the history is scanned once more in each period.
+    /// </summary>
     private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
 
-    /// <summary>Changes that have waited for so long are no longer distributed one by one.</summary>
+    /// <summary>
+    /// If a revision has waited this long in the queue, the hub is overloaded, and calls <c>DispatchAllQueued</c>.
+    /// </summary>
     private static readonly TimeSpan s_maxDelay = TimeSpan.FromSeconds(1);
 
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
 
-    /// <summary>Returns the limit for the queue, which is also that for the segments.</summary>
+    /// <summary>Returns the limit in bytes for the queue of changes. The cache of segments has the same limit.</summary>
     private readonly Func<long> _maxBytes;
 
     private readonly ChangeQueue _queue = new();
@@ -49,7 +57,10 @@ public sealed class WatchHub
     private long _watcherBytes;
     private volatile bool _isRunning;
 
-    /// <summary>Whether a revision was lost. No later event or progress response may then reach a watcher.</summary>
+    /// <summary>
+    /// Set while a revision is distributed, so it stays set if that throws. Some feeds may then lack the revision, and no later
+    /// event or progress response may reach a watcher, because it would hide the loss.
+    /// </summary>
     private bool _hasFailed;
 
     /// <param name="memory">
@@ -88,7 +99,10 @@ public sealed class WatchHub
     /// <summary>Whether <see cref="RunAsync"/> is running. If not, no work is passed to other threads.</summary>
     internal bool IsRunning => _isRunning;
 
-    /// <summary>The last revision whose events were passed to the feeds, or are being passed.</summary>
+    /// <summary>
+    /// The last revision whose events were passed to the feeds, or are being passed. It must advance before any feed gets the
+    /// revision, because <c>WatchFeed.Sync</c> assumes that no feed has seen a later one.
+    /// </summary>
     internal long Dispatched => Volatile.Read(ref _dispatched);
 
     /// <summary>Whether changes after <see cref="Dispatched"/> are waiting. Health checks read it: it takes no lock.</summary>
@@ -211,7 +225,7 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Gives a feed work that it does exactly between two revisions, after all changes so far. The caller must hold no lock.
+    /// Adds work to a feed's backlog behind all changes so far, exactly between two revisions. The caller must hold no lock.
     /// </summary>
     /// <param name="work">Gets the last revision whose events the feed has delivered when the work begins.</param>
     internal void PostAfterChanges(WatchFeed feed, Func<long, IEnumerator<int>> work)
@@ -251,13 +265,15 @@ public sealed class WatchHub
     {
         lock (_lock)
         {
-            // A timer releases the history, and a hub that is not running uses no other threads.
+            // Keep the old rows for watchers that are behind. A timer releases them later, so this is done only while the hub
+            // runs: otherwise it must not depend on other threads.
             if (_isRunning && _watchers > 0)
             {
                 History.Keep(revision);
             }
 
-            // In a nearly full heap, the compaction would not spare that state, and would end the streams that read it.
+            // Also keep the old index, for the previous values of undelivered events. Not in a nearly full heap, though: the
+            // compaction would then free that memory regardless, and end the streams that read from it.
             if (_isRunning && _watchersWithPrevious > 0 && _keyspace.Heap.Fullness <= Indexing.IndexPacker.Urgent)
             {
                 _keyspace.OldStates.KeepBeforeCompaction(() => Dispatched >= revision);
@@ -280,7 +296,8 @@ public sealed class WatchHub
 
         if (_isRunning && !_queue.IsEmpty && _queue.Bytes > 2 * _maxBytes())
         {
-            // The hub's task has not shed the queue in time, so writes have to wait for that.
+            // The queue is at twice its limit, so the hub's task is not keeping up. Empty it on the applier's thread, which
+            // delays writes but bounds the memory.
             Dispatch();
         }
 
@@ -289,8 +306,9 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Skips the revision if a glance shows that nobody watches it, which saves waking a thread. The applier never waits for
-    /// the lock.
+    /// Marks a revision as dispatched without queueing it, if there are no watchers or its only change matches no route. That
+    /// saves waking a thread. The queue must be empty, or the revision would overtake others. The applier never waits for the
+    /// lock.
     /// </summary>
     private bool SkipIfUnwatched(long revision, IReadOnlyList<Change> changes)
     {
@@ -371,8 +389,8 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Empties the queue when the hub cannot keep up. That happens if a route has both many callers and many changes. Its callers
-    /// then read these revisions from the store, which takes the hub one step for each. All others get their events as usual.
+    /// Empties the queue when the hub cannot keep up. That happens if a route has both many callers and many changes. Each of its
+    /// callers gets one gap for all queued revisions, and reads them from the store. All others get their events as usual.
     /// </summary>
     private void DispatchAllQueued(ChangeQueue.Item next, List<WatchFeed> idle)
     {
@@ -464,7 +482,8 @@ public sealed class WatchHub
         List<WatchFeed> idle;
         lock (_lock)
         {
-            // Synced watchers are up to date with the old store, even if the last changes did not concern them.
+            // The snapshot may contain changes that no feed has seen. Synced watchers have everything up to the last dispatched
+            // revision, so a gap from there to the new revision makes them read the rest from the new store.
             long from = _dispatched + 1;
             _queue.Clear();
             Segments.Clear();
@@ -475,6 +494,6 @@ public sealed class WatchHub
         idle.ForEach(feed => feed.Run());
     }
 
-    /// <summary>The routes and feeds that get no events.</summary>
+    /// <summary>The routes and feeds that <c>Distribute</c> skips, because they have got a gap instead of the events.</summary>
     private readonly record struct LeftOut(HashSet<WatchGroup>? Routes, HashSet<WatchFeed>? Feeds);
 }

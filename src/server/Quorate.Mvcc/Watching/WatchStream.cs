@@ -35,10 +35,13 @@ public sealed class WatchStream : IDisposable
         Queue = new OutputQueue(feed);
     }
 
-    /// <summary>Counts the watches that are created from now on, until they end.</summary>
+    /// <summary>The counter to which each watch that is created from now on is added, until that watch ends.</summary>
     internal WatchCounter? Counter { get; set; }
 
-    /// <summary>That of the stream's connection. It must be set before the first watch.</summary>
+    /// <summary>
+    /// The memory count of the stream's connection, to which its watches are added. It must be set before the first watch is
+    /// created.
+    /// </summary>
     internal ClientFootprint? Footprint { get; set; }
 
     /// <summary>
@@ -198,6 +201,12 @@ public sealed class WatchStream : IDisposable
     /// Handles a progress request: queues a response with the revision up to which all events were sent. Queues none while a
     /// watcher lags behind (spec 02 §7.5).
     /// </summary>
+    /// <remarks>
+    /// The response promises that no event up to its revision will follow. A client may resume after that revision, so a response
+    /// that came too early would make it skip events. The request therefore passes through the feed's backlog, behind the events
+    /// of all revisions so far. When its turn comes, each synced watcher has those events in the output queue, and the response
+    /// is queued after them. A lagging watcher does not have them yet, so one such watcher suppresses the response.
+    /// </remarks>
     public void RequestProgress()
     {
         lock (_feed.Lock)
@@ -227,7 +236,9 @@ public sealed class WatchStream : IDisposable
         _feed.Hub.PostAfterChanges(_feed, Notify);
     }
 
-    /// <summary>Returns the next response; null if none is ready. Its memory is counted until the next read.</summary>
+    /// <summary>
+    /// Returns the next response; null if none is ready. The memory budget counts the response until the next read.
+    /// </summary>
     public WatchOutput? TryRead()
     {
         do
@@ -285,7 +296,8 @@ public sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Completes when the stream can take the next request: the last one is done, and the client has read most of the answers.
+    /// Completes when the stream can take the next request: no progress request is pending, and fewer than <c>MaxAnswers</c>
+    /// responses without events wait for the client. This bounds the memory of a client that sends requests but does not read.
     /// </summary>
     internal Task WaitForRoomAsync(CancellationToken cancellation)
     {
@@ -296,7 +308,10 @@ public sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Lets reads return null instead of waiting. That is much cheaper than cancelling one.</summary>
+    /// <summary>
+    /// Makes <c>ReadAsync</c> return null instead of waiting, from now on. That is much cheaper than cancelling a read with a
+    /// token.
+    /// </summary>
     internal void StopWaiting()
     {
         lock (_feed.Lock)
@@ -344,7 +359,7 @@ public sealed class WatchStream : IDisposable
 
     private IEnumerator<int> AnswerProgress(long revision)
     {
-        // Many watchers are checked in a turn, and not on the thread that has brought the request.
+        // Report a cost first. With many watchers this ends the step, so the check runs in a turn of the caller.
         yield return _watchers.Count / 16;
         if (_watchers.Count > 0 && Watchers.All(watcher => watcher.IsAt(revision)))
         {

@@ -24,12 +24,16 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
 
     public bool NotifiesProgress { get; init; }
 
-    /// <summary>Whether its start was compacted already. It is cancelled even if that history is kept for others.</summary>
+    /// <summary>
+    /// Whether the start revision was already compacted when the watch was created. Such a watch is cancelled even if those
+    /// revisions are still kept for watchers that were created earlier.
+    /// </summary>
     public bool StartsCompacted { get; init; }
 
     /// <summary>
-    /// The first revision whose events were not sent yet. Sorted sets of lagging watchers depend on it, so it may change only
-    /// while the watcher is in none of them.
+    /// The first revision whose events have not been queued for the client. For a synced watcher it advances only when events are
+    /// queued, so it may be far below the store's revision. Sorted sets of lagging watchers are ordered by it, so it may change
+    /// only while the watcher is in none of them.
     /// </summary>
     public long Next { get; set; }
 
@@ -37,10 +41,12 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
 
     public WatchGroup Group { get; set; } = null!;
 
-    /// <summary>Its index in <see cref="Group"/> while it is synced.</summary>
+    /// <summary>
+    /// The watcher's index in the list of its <see cref="Group"/>. It is valid only while the watcher is synced.
+    /// </summary>
     public int Place { get; set; }
 
-    /// <summary>Whether its range has all keys of its route.</summary>
+    /// <summary>Whether every key of the watcher's route is in its range, so that the keys of events need no check.</summary>
     public bool IsExact { get; set; }
 
     /// <summary>Whether events were sent since the last periodic progress response.</summary>
@@ -50,7 +56,9 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     public bool WantsAll => IsExact && !SkipsPuts && !SkipsDeletes;
 
     /// <summary>
-    /// Whether it has received all events up to the revision that its feed has reached, and awaits no later one.
+    /// Whether a progress response may name the revision that the feed has just reached. The watcher must be synced, so that all
+    /// its events up to there are queued. It must also not have asked to start further in the future, because its client would
+    /// otherwise resume at an earlier revision than it asked for.
     /// </summary>
     public bool IsAt(long revision) => State == WatcherState.Synced && Next <= revision + 1;
 

@@ -3,15 +3,17 @@ namespace Quorate.Mvcc.Watching;
 /// <summary>Where a watcher gets its next events from.</summary>
 internal enum WatcherState : byte
 {
-    /// <summary>It waits for a step of catching up.</summary>
+    /// <summary>The watcher lags behind, and waits until <c>CatchUp</c> reads its events from the store.</summary>
     Lagging,
 
-    /// <summary>A step of catching up is reading the history for it.</summary>
+    /// <summary>A step of <c>CatchUp</c> is reading the watcher's events from the store at this moment.</summary>
     Reading,
 
-    /// <summary>It receives changes as they happen.</summary>
+    /// <summary>The watcher is up to date, and receives changes from its feed as they happen.</summary>
     Synced,
 
-    /// <summary>It was cancelled. If a compaction did that, its id stays in use until the client cancels it too.</summary>
+    /// <summary>
+    /// The watcher was cancelled. If a compaction did that, its id stays in use until the client cancels it too.
+    /// </summary>
     Ended,
 }

@@ -26,7 +26,8 @@ public sealed unsafe partial class BoltDatabase
                 database._search = new FreePageSearch(database, database._meta.HighWater);
                 if (database._meta.FreeCount == 0)
                 {
-                    // An earlier release wrote no number. Until the search ends, assume the most that its shrinker leaves.
+                    // An earlier release did not record the number of free pages. Until the search has counted them, assume the
+                    // largest share that its shrinker leaves free.
                     database._meta = database._meta with { FreeCount = database._meta.HighWater / BoltShrinker.FreeShare };
                 }
 

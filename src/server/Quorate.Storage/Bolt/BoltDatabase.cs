@@ -89,7 +89,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     public long DataSize => (long)Volatile.Read(ref _dataCount) * PageSize;
 
-    /// <summary>The bytes by which the database has grown since it was opened, as far as it has that many without data.</summary>
+    /// <summary>The bytes by which the database has grown since it was opened, but at most those that now hold no data.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
     public long Borrowed => Math.Max(Math.Min(Size - _sizeAtOpening, Size - DataSize), 0);
 
@@ -103,7 +103,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
     private ulong? _previousHighWater;
 
-    /// <summary>Whether a part of the surplus was cut off, so that the rest follows even if it is small.</summary>
+    /// <summary>Whether a truncation is under way. The rest of the surplus is then cut off too, however small it is.</summary>
     private bool _isTruncating;
 
     /// <summary>The <see cref="BoltWriteTransaction.StoredIndexId"/> of the newest state.</summary>
@@ -146,7 +146,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
     }
 
-    /// <summary>Whether the older meta page keeps much of the file from being cut off, until the next commit.</summary>
+    /// <summary>
+    /// Whether the older meta page describes a much larger file, which prevents truncation until the next commit.
+    /// </summary>
     internal bool HasJustShrunk => _previousHighWater > _meta.HighWater + (ulong)(2 * GrowthStep / PageSize);
 
     internal bool IsDiskFull => _files is ReservingFileSystem { Space.HasSpace: false };
@@ -330,7 +332,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _unfoundCount = 0;
         lock (_readersLock)
         {
-            // Seals become mandatory only at the next opening: readers of older states may still need pages without one.
+            // Checksums become mandatory only at the next opening: readers of older states may still need pages without one.
             _meta = _meta with { IsSealed = search.IsSealed, FreeCount = _free.Count + (ulong)Pending.Count };
         }
 
@@ -399,7 +401,11 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _seals.Forget(first, pages.Length / PageSize);
     }
 
-    /// <summary>Makes the written pages durable, and then the meta page that refers to them (spec 05 §4.8).</summary>
+    /// <summary>
+    /// Makes the written pages durable, and then the meta page that refers to them (spec 05 §4.8). Without the first sync, a
+    /// crash could leave a valid meta page that refers to unwritten pages. The two meta pages alternate, so a torn write of this
+    /// one leaves the other, whose state this commit has not overwritten.
+    /// </summary>
     internal void Commit(BoltMeta next, PageChanges changes)
     {
         long needed = (long)next.HighWater * PageSize;

@@ -4,7 +4,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
-/// What comes before a <see cref="BoltDatabase"/> can use its file: the lock, the first pages, and the meta pages.
+/// The steps that prepare a file before a <see cref="BoltDatabase"/> can use it: locking it, writing the first pages of a new
+/// database, and reading and rewriting the meta pages.
 /// </summary>
 internal static class BoltFile
 {

@@ -28,7 +28,8 @@ public sealed class BoltFinder(BoltBucket bucket)
                 return;
             }
 
-            // Only the branches further up know where the last child ends.
+            // The key may be in another child of the same branch. That shortcut does not work for the last child, because only
+            // the branches further up know where its keys end.
             _child = _parent.FindChild(key);
             if (_child + 1 < _parent.Count && (_leaf = bucket.ChildOf(_parent, _child)).IsLeaf)
             {

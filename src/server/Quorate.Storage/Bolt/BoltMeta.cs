@@ -41,8 +41,8 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     public UInt128 StoredIndexId { get; init; }
 
     /// <summary>
-    /// The number of pages that this state does not use; 0 if it is unknown, as every commit frees a page. It only serves the
-    /// quota and the reported sizes, so a wrong number cannot harm any data.
+    /// The number of pages that this state does not use. Every commit frees a page, so 0 can stand for "unknown". The number is
+    /// used only for the quota and the reported sizes, so a wrong one cannot harm any data.
     /// </summary>
     public ulong FreeCount { get; init; }
 

@@ -82,7 +82,9 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
     {
         private readonly byte[]? _keyArray;
 
-        /// <summary>The offset of the key in its array; without an array, its address.</summary>
+        /// <summary>
+        /// The offset of the key in <c>_keyArray</c>. If there is no array, it is the key's address in the memory mapping.
+        /// </summary>
         private readonly nint _keyPlace;
         private readonly int _keyLength;
         private byte[]? _valueArray;

@@ -23,7 +23,7 @@ public sealed unsafe partial class BoltReadTransaction
     private BitArray? _starts;
     private BitArray? _used;
 
-    /// <summary>The page up to which <see cref="_used"/> is filled.</summary>
+    /// <summary><see cref="_used"/> is complete for all pages below this one.</summary>
     private ulong _known = 2;
 
     /// <summary>Marks the pages that belong to this state. If null, the copy finds them from the tree.</summary>
@@ -204,7 +204,7 @@ public sealed unsafe partial class BoltReadTransaction
     /// <summary>Returns the two meta pages with which a copy of this state begins.</summary>
     internal byte[] ReadMetaPages()
     {
-        // Both refer to this state. Those of the file may refer to a newer one by now.
+        // Encode both meta pages from this transaction's state. The meta pages in the file may refer to a newer state by now.
         int pageSize = _database.PageSize;
         var pages = new byte[2 * pageSize];
         for (int page = 0; page < 2; page++)

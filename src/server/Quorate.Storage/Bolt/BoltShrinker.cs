@@ -10,10 +10,13 @@ namespace Quorate.Storage.Bolt;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltShrinker(BoltDatabase database)
 {
-    /// <summary>One page in this many may stay free.</summary>
+    /// <summary>Shrinking is worthwhile only if more than one in this many pages of the file is free.</summary>
     internal const int FreeShare = 8;
 
-    /// <summary>The minimum number of pages at the end of the file that a plan covers.</summary>
+    /// <summary>
+    /// The shrinker works in plans: lists of the pages to move from a section at the end of the file. The section has at least
+    /// this many pages, if so many are free.
+    /// </summary>
     private const int PagesPerPlan = 16_384;
 
     /// <summary>
@@ -22,7 +25,7 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// </summary>
     private const int PlansPerFile = 32;
 
-    /// <summary>The further free pages that are needed before another attempt after one that failed.</summary>
+    /// <summary>After the shrinker has given up, this many more pages must become free before it tries again.</summary>
     private const long Slack = 1024;
 
     /// <summary>A plan that shortened the file by fewer pages than this counts as fruitless.</summary>
@@ -165,7 +168,8 @@ public sealed class BoltShrinker(BoltDatabase database)
             _moves.Enqueue(place);
         }
 
-        // Even without pages to move, the next transaction is useful: it releases the pages that the last one freed.
+        // Continue even if there are no pages to move. The next transaction is still useful, because it releases the pages that
+        // the last one freed.
         return true;
     }
 
@@ -208,7 +212,8 @@ public sealed class BoltShrinker(BoltDatabase database)
                 Page leaf = reader.PageAt(branch.Child(index));
                 long length = (long)leaf.Pages * database.PageSize;
 
-                // Two such values would need as many pages in one leaf.
+                // A leaf with one large value that leaves less than half a page unused counts as full. Merging two such leaves
+                // would save no page.
                 bool isDense = leaf.Count == 1 && length - leaf.UsedLength < database.PageSize / 2;
                 used += isDense ? length : leaf.UsedLength;
                 count += (long)leaf.Pages;

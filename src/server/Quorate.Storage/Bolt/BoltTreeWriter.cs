@@ -61,7 +61,9 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     /// Writes a prepared tree, followed by any number of further items. Each level of the tree holds only a few pages of them at
     /// a time. Returns the id of the root page.
     /// </summary>
-    /// <param name="appended">Stands at the first item. The keys ascend.</param>
+    /// <param name="appended">
+    /// The further items, in ascending order of their keys. The enumerator must already be positioned at the first one.
+    /// </param>
     public ulong WriteRoot(BoltNode root, IEnumerator<BoltNode.Item> appended)
     {
         IEnumerator<BoltNode.Item> pages = WriteLastNode(root, appended);
@@ -138,7 +140,10 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         return pages;
     }
 
-    /// <summary>Writes the last node of its level as the result is read. The result has the items for its parent.</summary>
+    /// <summary>
+    /// Writes the rightmost node of a level of the tree, with the appended items added at the right edge below it. The result
+    /// yields the parent's item for each page, and the pages are written only as it is enumerated.
+    /// </summary>
     private IEnumerator<BoltNode.Item> WriteLastNode(BoltNode node, IEnumerator<BoltNode.Item> appended)
     {
         if (node.IsLeaf)
@@ -169,7 +174,8 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
                 size += further.Current.Size;
             }
 
-            // Half of the items wait for the next ones, so that no page ends early for lack of items.
+            // While more items follow, write only about half of those in hand. The rest waits for the next ones, so that no page
+            // is closed half empty merely because the buffer has run out.
             int start = 0;
             while (start < (hasMore ? node.Items.Count / 2 : node.Items.Count))
             {

@@ -77,7 +77,8 @@ public sealed class BoltWriteBucket
             return;
         }
 
-        // A second descent costs less than a list of the path: a compaction deletes millions of keys.
+        // Descend again to mark the nodes on the path. That costs less than allocating a list of them in the first descent, which
+        // matters because a compaction deletes millions of keys.
         for (BoltNode node = _root; !node.IsLeaf; node = _transaction.ChildOf(node, node.FindChild(key)))
         {
             node.HasShrunk = true;

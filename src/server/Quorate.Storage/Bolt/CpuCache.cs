@@ -2,7 +2,7 @@ using System.Runtime.Intrinsics.X86;
 
 namespace Quorate.Storage.Bolt;
 
-/// <summary>Lets the cache misses of scattered reads overlap.</summary>
+/// <summary>Prefetches memory into the processor's cache, so that the cache misses of scattered reads overlap.</summary>
 internal static unsafe class CpuCache
 {
     private const int LineSize = 64;

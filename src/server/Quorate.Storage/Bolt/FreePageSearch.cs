@@ -20,13 +20,19 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
     private Queue<byte[]>? _buckets;
     private byte[] _from = [];
 
-    /// <summary>The last key of the bucket when its search began. Writes after it would otherwise prolong the search.</summary>
+    /// <summary>
+    /// The last key that the bucket had when its search began. The search ends there. Otherwise keys that are appended meanwhile
+    /// could prolong it without end.
+    /// </summary>
     private byte[]? _through;
 
     /// <summary>Whether all pages so far end with a checksum.</summary>
     public bool IsSealed { get; private set; } = true;
 
-    /// <summary>Marks pages that a transaction has freed: <see cref="FreePages"/> knows them already.</summary>
+    /// <summary>
+    /// Marks pages that a transaction has freed. They reach <see cref="FreePages"/> in the usual way once their readers have
+    /// ended, so the search must not add them too.
+    /// </summary>
     public void Exclude(List<ulong> pages)
     {
         foreach (ulong page in pages)

@@ -9,8 +9,9 @@ namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// Copies a database that keeps changing, without a long read transaction. It tracks which nodes of the newest state the target
-/// lacks: at first all, later also those that commits write. Each part is read from the state of its moment. Pages never change
-/// while they are in use, so once no node is missing, the meta pages of that state complete the target.
+/// lacks: at first all of them, and later also those that commits write. Each part of the copy is read from the state that is
+/// current at that time. Pages never change while they are in use, so a node that was copied stays valid until a commit frees it.
+/// Once no node is missing, the meta pages of the current state complete the target.
 /// </summary>
 /// <remarks>
 /// A part is a series of records: an offset in the file (8 bytes), a length (4 bytes), both big-endian, and that many bytes. One
@@ -31,7 +32,9 @@ public sealed class IncrementalCopy : IDisposable
     /// <summary>The first pages of the nodes that the target may still lack.</summary>
     private BitArray _unconfirmed = new(0);
 
-    /// <summary>The state to which the two sets apply; null before the first part.</summary>
+    /// <summary>
+    /// The transaction of the state that <c>_unread</c> and <c>_unconfirmed</c> describe; null before the first part.
+    /// </summary>
     private ulong? _transaction;
     private int _next;
     private int _nextAtConfirmation;
@@ -97,7 +100,7 @@ public sealed class IncrementalCopy : IDisposable
     public bool CanRead(BoltReadTransaction state) => state.Database == _database && !(state.TransactionId < _transaction);
 
     /// <summary>Adds records with unread nodes of a state to a part. Returns false if none is left.</summary>
-    /// <param name="bytes">The length of the part from which on no node is added.</param>
+    /// <param name="bytes">No further node is added once the part has this length in bytes.</param>
     /// <exception cref="BoltException">A page is damaged or unreadable.</exception>
     public bool Read(BoltReadTransaction state, MemoryStream part, int bytes)
     {

@@ -152,8 +152,9 @@ internal readonly unsafe struct Page
     }
 
     /// <summary>
-    /// Guesses the index of a key in a child of this branch. Revisions are consecutive until a compaction, so it is often their
-    /// distance from the child's first key.
+    /// Guesses the index of a key in a child of this branch. The keys of the largest bucket begin with their revision, and
+    /// revisions are consecutive until a compaction. So the index is often the difference between the key's revision and that of
+    /// the child's first key.
     /// </summary>
     public ulong GuessIndex(ReadOnlySpan<byte> key, int child) => Count == 0 ? 0 : PrefixOf(key) - PrefixOf(Key(child));
 

@@ -98,7 +98,10 @@ internal sealed class PageChecksums
         return null;
     }
 
-    /// <summary>Whether a page was written by another program, as far as it is checked.</summary>
+    /// <summary>
+    /// Whether a page had no checksum when it was last checked, which means that another program wrote it. It is false for a page
+    /// that was never checked.
+    /// </summary>
     public bool IsUnsealed(ulong id) => id < (ulong)_states.Length && (_states[id] & Unsealed) != 0;
 
     /// <summary>Marks pages as not checked, after they were overwritten.</summary>

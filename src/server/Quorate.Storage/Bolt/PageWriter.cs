@@ -8,7 +8,7 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 internal sealed class PageWriter(BoltDatabase database) : IDisposable
 {
-    /// <summary>In bytes. The buffer fits into the processor's cache.</summary>
+    /// <summary>The size of the buffer in bytes. It is small enough to fit into the processor's cache.</summary>
     private const int BufferSize = 256 * 1024;
 
     private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferSize);

@@ -1,26 +1,32 @@
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
-/// The pages that the newest state no longer uses, until they are free (spec 05 §4.7). A page belongs to the states from the
-/// commit that wrote it up to the one before the commit that freed it, and waits only for readers of those. So a reader keeps at
-/// most the pages of its own state, however much is written meanwhile. It is thread-safe.
+/// The pages that the newest state no longer uses, but that cannot be reused yet because a reader may need them (spec 05 §4.7).
+/// It is thread-safe.
 /// </summary>
+/// <remarks>
+/// No page may be overwritten while a reader can reach it, or that reader would silently see other data. A page belongs to the
+/// states from the commit that wrote it up to the one before the commit that freed it. New readers always begin at the newest
+/// state, so once none of those states has a reader, none ever will, and the page is released. A reader therefore keeps at most
+/// the pages of its own state, however much is written meanwhile.
+/// </remarks>
 /// <param name="opened">The newest transaction when the database was opened.</param>
 /// <param name="openStates">Returns the transactions that have readers, in ascending order.</param>
 internal sealed class PendingPages(ulong opened, Func<ulong[]> openStates)
 {
     private readonly Lock _lock = new();
 
-    /// <summary>The pages, by the newest of their states that may still have a reader.</summary>
+    /// <summary>The waiting pages, each under the newest state that contains it and may still have a reader.</summary>
     private readonly Dictionary<ulong, List<ulong>> _byState = [];
     private List<ulong> _released = [];
 
     /// <summary>
-    /// By page id: the transaction that wrote it, counted from the opening. A number that is too low only keeps a page longer.
+    /// For each page id, the transaction that last wrote the page, as an offset from the transaction at the opening. A number
+    /// that is too low is harmless: the page is only kept longer than necessary.
     /// </summary>
     private uint[] _written = [];
 
-    /// <summary>Only the writing thread changes it.</summary>
+    /// <summary>The number of pages that wait or have not been taken yet. Only the writing thread changes it.</summary>
     public int Count { get; private set; }
 
     public void MarkWritten(ulong transaction, int first, int count)
@@ -76,10 +82,14 @@ internal sealed class PendingPages(ulong opened, Func<ulong[]> openStates)
         }
     }
 
-    /// <summary>Passes each page of a state without readers on to the next older state that has some, or releases it.</summary>
+    /// <summary>
+    /// Handles the pages of each state that has no readers any more. A page that is also part of the next older state with
+    /// readers now waits for that state. All others are released.
+    /// </summary>
     private void Release()
     {
-        // Ask under the lock. An earlier list could lack a reader of a state whose pages were added since.
+        // Get the list of open states under the lock. A list from before could lack a reader that has begun since, on a state
+        // whose pages were then added here. Those pages would be released while that reader uses them.
         ulong[] open = openStates();
         foreach (ulong state in _byState.Keys.ToArray())
         {

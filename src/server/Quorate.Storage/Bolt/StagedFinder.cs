@@ -11,7 +11,8 @@ internal sealed class StagedFinder(BoltReadTransaction transaction, BoltBucket b
     /// <summary>Finds the leaf of a key, usually without reading it. Keys should come in ascending order.</summary>
     public Place Locate(scoped ReadOnlySpan<byte> key)
     {
-        // Only the branches further up know where the last child ends.
+        // Stay in the branch of the previous key if possible. For its last child, search from the root, because only the branches
+        // further up know where the keys of that child end.
         int child = _branch.FindChild(key);
         if (child + 1 >= _branch.Count)
         {

@@ -15,10 +15,16 @@ internal static class DeletedFiles
     /// <summary>Files up to this size in bytes are freed at once.</summary>
     private const long Small = 8 * Piece;
 
-    /// <summary>With more waiting files than this, the space is needed more than the pauses.</summary>
+    /// <summary>
+    /// If more files than this wait to be freed, the pauses between pieces are skipped, because the space is needed more
+    /// urgently.
+    /// </summary>
     private const int FewFiles = 4;
 
-    /// <summary>How long to wait for the last reader of a file. If it stays longer, its end frees the file at once.</summary>
+    /// <summary>
+    /// How long to wait for other handles of a deleted file to be closed. If one stays open longer, the file is left alone, and
+    /// the system frees it all at once when that handle is closed.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
 
     private static readonly Lock s_turn = new();
@@ -27,7 +33,9 @@ internal static class DeletedFiles
     [ThreadStatic]
     private static List<SafeFileHandle>? t_urgent;
 
-    /// <summary>Runs an action, and returns the space of the files that it deletes on this thread, without pauses.</summary>
+    /// <summary>
+    /// Runs an action that deletes files, and then frees their space in small steps on this thread, without pauses.
+    /// </summary>
     /// <param name="run">Runs each step that may free space.</param>
     public static void FreeNow(Action delete, Action<Action> run)
     {
@@ -51,12 +59,17 @@ internal static class DeletedFiles
     }
 
     /// <summary>
-    /// Runs an action that deletes or replaces a file. The file is emptied only if it had one name before and has none
-    /// afterwards, which also shows that the file system counts names. The task ends when the file is closed.
+    /// Runs an action that deletes or replaces a file, and then frees the old file's space gradually. The task ends when the file
+    /// is closed.
     /// </summary>
+    /// <remarks>
+    /// Freeing truncates the file, which would destroy the data of another hard link to it. So it is done only if the file had
+    /// one link before the action and has none afterwards. That change also proves that the file system counts links at all.
+    /// </remarks>
     public static Task Unlink(string path, Action unlink)
     {
-        // While the file is open, it keeps its space.
+        // Open the file first. The system does not free the space of a deleted file while it is open, so it can be freed in
+        // pieces.
         SafeFileHandle? file = OpenIfLarge(path);
         try
         {
@@ -105,7 +118,7 @@ internal static class DeletedFiles
         }
         catch (IOException)
         {
-            // It can be deleted all the same.
+            // The file can still be deleted. Its space is then freed all at once.
             return null;
         }
     }

@@ -5,8 +5,9 @@ namespace Quorate.Storage.Files;
 /// what that frees. A write that finds the disk full gets its space from the reserve, or else waits. It is thread-safe.
 /// </summary>
 /// <remarks>
-/// The free space that a file system reports can be false: root may use more, and some file systems compress. So it decides only
-/// <see cref="IsLow"/>, and refuses only huge deletions. <see cref="IsFull"/> needs a write that has really failed.
+/// The free space that a file system reports can be wrong: root may use more, and some file systems compress. So that figure is
+/// used only to set <see cref="IsLow"/> and to refuse very large deletions. <see cref="IsFull"/> becomes true only after a write
+/// has really failed for lack of space.
 /// </remarks>
 internal sealed class DiskSpace
 {
@@ -16,19 +17,30 @@ internal sealed class DiskSpace
     /// <summary>Free space below this number of bytes is low.</summary>
     public const long LowMark = 256L << 20;
 
-    /// <summary>A write takes this many bytes from the reserve at a time. Another program may get what it leaves over.</summary>
+    /// <summary>
+    /// A write that finds the disk full frees this many bytes of the reserve at a time. The amount is small, because another
+    /// program may take whatever the write does not use.
+    /// </summary>
     public const int Portion = 64 * 1024;
 
-    /// <summary>Space moves to the reserve in steps of this many bytes: another program may win the race for each.</summary>
+    /// <summary>
+    /// Space that the member frees is moved into the reserve in steps of this many bytes. Between freeing and reserving, another
+    /// program may take the space, and small steps limit that loss.
+    /// </summary>
     public const int Step = 4 * Portion;
 
-    /// <summary>From this number of free bytes on, a log of the usual size does not make the space low again.</summary>
+    /// <summary>
+    /// The disk stops counting as low when this many bytes are free. That is enough for the log to return to its usual size
+    /// without making the space low again.
+    /// </summary>
     private const long HighMark = 1L << 30;
 
     private const long LeastReserve = 32L << 20;
     private const long MostReserve = 96L << 20;
 
-    /// <summary>The part of the reserve that is only for the log and small commits.</summary>
+    /// <summary>
+    /// The bytes of the reserve that are kept for the log and for small commits. They are never lent to a temporary file.
+    /// </summary>
     private const long CoreReserve = 8L << 20;
 
     /// <summary>The reserve grows by this many bytes at a time.</summary>
@@ -50,7 +62,10 @@ internal sealed class DiskSpace
     private volatile bool _needsSpace;
     private volatile bool _hasRunOut;
 
-    /// <summary>Whether the log has kept a large segment, whose space will fill the reserve.</summary>
+    /// <summary>
+    /// Whether the log has kept a large preallocated segment (see <c>TryKeep</c>). Its space will refill the reserve when it is
+    /// released.
+    /// </summary>
     private volatile bool _expectsSegment;
 
     /// <param name="directory">The directory of the database. It need not exist yet, nor does that of the log.</param>
@@ -75,34 +90,55 @@ internal sealed class DiskSpace
     /// <summary>Whether old files of the log must stay even if space is low.</summary>
     public bool KeepsOldLog { get; init; }
 
-    /// <summary>Whether the log is surely on the disk of the reserve. Elsewhere its preallocation is its only reserve.</summary>
+    /// <summary>
+    /// Whether the log is certainly on the same disk as the reserve. If it is on another disk, the preallocated space of its
+    /// segment is its only reserve.
+    /// </summary>
     public bool CoversLog => DurableDirectories.ParentOf(_logDirectory) == DurableDirectories.ParentOf(_directory);
 
     /// <summary>The free bytes that were last reported, on the fuller one of the disks of the database and the log.</summary>
     public long Free => Volatile.Read(ref _free);
 
-    /// <summary>The same on the disk of the database alone.</summary>
+    /// <summary>The free bytes that were last reported for the disk of the database.</summary>
     public long FreeForDatabase => Volatile.Read(ref _freeForDatabase);
 
     public bool IsNearlyFull => Free < LowMark;
 
-    /// <summary>Whether the member should use as little space as it can: from a nearly full disk until much is free.</summary>
+    /// <summary>
+    /// Whether the member should use as little space as it can. It becomes true when the disk is nearly full, and stays true
+    /// until <c>HighMark</c> bytes are free.
+    /// </summary>
     public bool IsLow => _isLow;
 
-    /// <summary>Whether what is left is needed for writes in flight, deletions and compactions.</summary>
+    /// <summary>
+    /// Whether the disk counts as full: a write has run out of space, and less than three quarters of the reserve's target size
+    /// is left. The rest is needed for writes in flight, deletions and compactions.
+    /// </summary>
     public bool IsFull => _hasRunOut && Left < Volatile.Read(ref _target) / 4 * 3 && !(_expectsSegment && Left > 0);
 
-    /// <summary>Whether the disk is clearly not full.</summary>
+    /// <summary>
+    /// Whether the disk is clearly not full: either there is no known shortage, or the space that is left equals the reserve's
+    /// target size.
+    /// </summary>
     public bool HasSpace => !_needsSpace || Left >= Volatile.Read(ref _target);
 
-    /// <summary>The bytes of the reserve that a received database may take. It frees the old one afterwards.</summary>
+    /// <summary>
+    /// The bytes of the reserve that may be lent to a temporary file, such as a database received from the leader. That space
+    /// comes back when the old database is deleted.
+    /// </summary>
     public long Lendable => Math.Max(0, Volatile.Read(ref _reserved) - CoreReserve);
 
-    /// <summary>The bytes that commits can take. Reported free space does not count once a write has disproved it.</summary>
+    /// <summary>
+    /// The bytes that commits can still use: the lendable part of the reserve, the free pages of the database, and the free space
+    /// of the disk. The last does not count during a shortage, when a failed write may have shown it to be wrong.
+    /// </summary>
     public long Spare =>
         Lendable + Volatile.Read(ref _freePages) + (_needsSpace ? 0 : Math.Min(FreeForDatabase, long.MaxValue / 2));
 
-    /// <summary>What peers are told: <see cref="Spare"/>, 0 only while writes wait, and null if the disk is not low.</summary>
+    /// <summary>
+    /// The free space that this member reports to its peers. It is null if the disk is not nearly full, and 0 only while writes
+    /// wait for space. Otherwise it is <see cref="Spare"/>, but at least 1.
+    /// </summary>
     public long? Announced => this switch
     {
         { Wait.Reason: not null } => 0,
@@ -110,18 +146,27 @@ internal sealed class DiskSpace
         _ => null,
     };
 
-    /// <summary>Whether deletions may need more than is <see cref="Spare"/>. A tombstone is no larger than its row.</summary>
+    /// <summary>
+    /// Whether a deletion might need more space than <see cref="Spare"/>. A tombstone is no larger than the row that it deletes,
+    /// so no deletion needs more than the size of the database.
+    /// </summary>
     public bool IsTight => _needsSpace || Spare < Volatile.Read(ref _size);
 
     /// <summary>Whether a few small writes will succeed.</summary>
     public bool HasSomeSpace => Math.Max(Free, CoversLog ? Volatile.Read(ref _reserved) : 0) >= 4 * Portion;
 
-    /// <summary>Free pages are of no use to the log, and may be too scattered for a value. They make up at most half.</summary>
+    /// <summary>
+    /// The bytes that remain for writes: the reserve, plus the free pages of the database. Free pages count only up to the size
+    /// of the reserve, because the log cannot use them, and they may be too scattered for a large value.
+    /// </summary>
     private long Left => Volatile.Read(ref _reserved) + Math.Min(Volatile.Read(ref _reserved), Volatile.Read(ref _freePages));
 
     private bool IsScarce => _needsSpace || Free < LeastReserve;
 
-    /// <summary>On a full disk the reserve keeps more of what the member frees, because that may never come back.</summary>
+    /// <summary>
+    /// The maximum size of the reserve in bytes. On a full disk it is above the target, so that the reserve keeps more of what
+    /// the member frees. Space that is given up there may be taken by another program for good.
+    /// </summary>
     private long Ceiling => _target + (Free < LeastReserve ? LeastReserve : 0);
 
     /// <summary>Measures the free space, and resizes or deletes the reserve. Only one thread may call it.</summary>
@@ -152,7 +197,7 @@ internal sealed class DiskSpace
         }
         catch (IOException error)
         {
-            // If the disk is broken, the member's other files will show it.
+            // Only a full disk matters here. If the disk is broken, writes to the member's other files will report that.
             _needsSpace = FileErrors.IsDiskFull(error);
         }
     }
@@ -176,21 +221,31 @@ internal sealed class DiskSpace
         return attempt < MaxAttempts;
     }
 
-    /// <summary>Like <see cref="TryRelease"/>, for a write whose failure the member survives.</summary>
+    /// <summary>
+    /// Like <see cref="TryRelease"/>, for a write whose failure the member survives. It frees only space that is <c>Lendable</c>.
+    /// </summary>
     public bool TryLend(int attempt) => attempt < MostReserve / Piece && TryLend(Portion, mustSync: attempt > 0);
 
     /// <summary>Frees this many bytes of the reserve if they are <see cref="Lendable"/>.</summary>
     public bool TryLend(long bytes, bool mustSync) => bytes > 0 && Lendable >= bytes && TryShrink(bytes, mustSync);
 
-    /// <summary>Claims space for tombstones, as <see cref="SpaceClaims.TryAdd"/> does.</summary>
-    /// <param name="isCompacted">Whether there is no history. Only a deletion can free space then, so a small one fits.</param>
-    /// <param name="spare">The bytes that may be claimed, if they are not this disk's.</param>
+    /// <summary>
+    /// Claims space for the tombstones of a deletion, as <see cref="SpaceClaims.TryAdd"/> does. Returns null if there is not
+    /// enough.
+    /// </summary>
+    /// <param name="isCompacted">
+    /// Whether the store has no history left to compact. Only a deletion can free space then, so a small one is always allowed.
+    /// </param>
+    /// <param name="spare">
+    /// The bytes that may be claimed, such as the spare space of a quorum of members; null to use <c>Spare</c> of this disk.
+    /// </param>
     public IDisposable? TryClaim(long bytes, bool isCompacted, long? spare = null) =>
         _claims.TryAdd(bytes, Math.Max(spare ?? Spare, isCompacted ? Math.Max(Volatile.Read(ref _reserved) / 8, Portion) : 0));
 
     /// <summary>
-    /// Decides whether the log keeps this many preallocated bytes. If the reserve cannot be filled, another program may be taking
-    /// all free space. So the log keeps them until a write needs them, or until they just suffice to replace the segment.
+    /// Decides whether the log keeps the preallocated rest of its segment when space becomes low. While the reserve cannot be
+    /// filled, another program may be taking all free space, and would take these bytes too. So the log keeps them until a write
+    /// runs out of space, or until only enough remains to start a new segment.
     /// </summary>
     public bool TryKeep(long preallocated)
     {
@@ -241,7 +296,7 @@ internal sealed class DiskSpace
             }
             catch (IOException)
             {
-                // The next update retries.
+                // The next call of Update tries again to fill the reserve.
             }
         }
     }
@@ -293,7 +348,7 @@ internal sealed class DiskSpace
         {
             if (_reserved < _target)
             {
-                // The margin stays free for the small files of others.
+                // Leave a margin free, so that other programs can still write small files.
                 Grow(Math.Min(Piece, _target - _reserved), margin: Piece);
                 return true;
             }
@@ -322,7 +377,7 @@ internal sealed class DiskSpace
         long start = reserve.Length, end = start + bytes + margin, written = start;
         try
         {
-            // Not every file system can preallocate, and zeros may be compressed.
+            // Write random bytes to occupy the space. Not every file system can preallocate, and some compress zeros.
             Span<byte> noise = stackalloc byte[Portion];
             while (written < end)
             {

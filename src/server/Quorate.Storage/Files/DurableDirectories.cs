@@ -22,8 +22,9 @@ public static class DurableDirectories
         files.CreateDirectory(path);
         if (!files.TrySyncParent(path) || OperatingSystem.IsWindows())
         {
-            // Users may create a directory in C:\, but may not open C:\ to flush it; Unix has such directories too. A file system
-            // with a journal, such as NTFS or ext4, writes the name together with the new directory.
+            // The parent may not be accessible: users may create a directory in C:\, but may not open C:\ to flush it, and Unix
+            // has such directories too. Sync the new directory instead. A file system with a journal, such as NTFS or ext4, then
+            // writes its name too.
             files.SyncDirectory(path);
         }
     }

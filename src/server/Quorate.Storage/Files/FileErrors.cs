@@ -1,8 +1,8 @@
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// Makes every failure of a file operation an <see cref="IOException"/> that names the path. .NET reports a refusal as an
-/// <see cref="UnauthorizedAccessException"/>, which is none; it becomes the inner exception.
+/// Turns every failure of a file operation into an <see cref="IOException"/> that names the path. .NET reports denied permission
+/// as an <see cref="UnauthorizedAccessException"/>, which is not an I/O exception; it becomes the inner exception.
 /// </summary>
 internal static class FileErrors
 {

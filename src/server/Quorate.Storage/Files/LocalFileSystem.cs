@@ -8,7 +8,10 @@ namespace Quorate.Storage.Files;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LocalFileSystem : IFileSystem
 {
-    /// <summary>With QUORATE_PORTABLE_FILES=1, Linux runs the code of macOS. The native executables do not contain it.</summary>
+    /// <summary>
+    /// The shared instance. With QUORATE_PORTABLE_FILES=1, it uses the portable code of macOS on Linux too. That has no effect in
+    /// the native executables for Linux, which do not contain that code.
+    /// </summary>
     public static readonly LocalFileSystem Instance = new(Environment.GetEnvironmentVariable("QUORATE_PORTABLE_FILES") == "1");
 
     private readonly bool _isPortable;

@@ -3,9 +3,10 @@ using System.Runtime.InteropServices;
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// A small file of numbers with a checksum, for what a member would like to know after a restart, but can do without.
+/// A small file of numbers with a checksum. It is for information that is useful to a member after a restart, but not essential,
+/// so errors are reported and never thrown.
 /// </summary>
-/// <param name="failed">Is told if the file cannot be read or written.</param>
+/// <param name="failed">Called if the file cannot be read or written.</param>
 internal sealed class NumberFile(IFileSystem files, string path, Action<IOException> failed)
 {
     private const int MaxLength = 16 << 20;

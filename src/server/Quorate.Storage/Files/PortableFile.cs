@@ -9,7 +9,10 @@ namespace Quorate.Storage.Files;
 /// </summary>
 internal sealed class PortableFile(string path, OpenMode mode) : LocalFile(path, Open(path, mode))
 {
-    /// <summary>Only a stream has methods for locks. It is never read or written.</summary>
+    /// <summary>
+    /// A stream over the handle, used only for locking on Windows, because .NET has lock methods only on streams. It is never
+    /// read or written.
+    /// </summary>
     private FileStream? _stream;
 
     public override void Sync() => FileSync.Run(Handle, Path);
@@ -50,7 +53,7 @@ internal sealed class PortableFile(string path, OpenMode mode) : LocalFile(path,
         }
         catch (IOException)
         {
-            // The caller closes the file next.
+            // Ignore the error: the caller closes the file next, which also releases the lock.
         }
     }
 

@@ -52,8 +52,9 @@ internal static unsafe partial class Posix
     }
 
     /// <summary>
-    /// Opens a file; only on Linux can it create one. .NET would take a shared flock, which collides with the lock of the
-    /// database, and on NFS and kernels without record locks also with those of the log.
+    /// Opens a file with the system call open. It can create a file only on Linux. The methods of .NET are not used because they
+    /// take a shared flock. That would conflict with the lock of the database, and also with the locks of the log on NFS and on
+    /// kernels without record locks.
     /// </summary>
     public static SafeFileHandle Open(string path, OpenMode mode)
     {
@@ -127,7 +128,7 @@ internal static unsafe partial class Posix
     /// <summary>Whether a file is open or mapped other than through this handle; null if Linux does not say.</summary>
     public static bool? IsOpenElsewhere(SafeFileHandle handle)
     {
-        // Only the one opener of a file is granted a write lease.
+        // Linux grants a write lease on a file only if no other descriptor has it open. So try to take one, and release it.
         const int SetLease = 1024;
         if (fcntl(handle, SetLease, WriteLock) == 0 && fcntl(handle, SetLease, ReleaseLock) == 0)
         {

@@ -98,7 +98,10 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
         public void SetLength(long length) => owner.Retry(Path, () => owner.Space.SetLength(file, length));
 
-        /// <summary>Without enough space, the file grows with its writes instead.</summary>
+        /// <summary>
+        /// Preallocates the file if there is space, borrowing from the reserve if necessary. If that fails too, it does nothing,
+        /// and the file grows with its writes.
+        /// </summary>
         public void Preallocate(long length)
         {
             if (!FileErrors.TryAllocate(() => file.Preallocate(length)) && owner.Space.CoversLog
@@ -123,7 +126,8 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
             const int PartSize = DiskSpace.Portion;
             while (!data.IsEmpty)
             {
-                // Parts end at the borders of pages, so a failure tears a record only where a single write could.
+                // Each part ends at a page boundary of the file. A failure between two parts then tears a log record only at a
+                // place where a crash during a single write could tear it too.
                 byte[] part = data[..Math.Min(data.Length, PartSize - (int)(offset % PartSize))].ToArray();
                 owner.Retry(Path, () => file.Write(offset, part));
                 offset += part.Length;

@@ -1,12 +1,18 @@
 namespace Quorate.Storage.Files;
 
-/// <summary>Counts the bytes that changes in flight will take, until the free space shows them. It is thread-safe.</summary>
+/// <summary>
+/// Counts the disk space that accepted changes will need, from their acceptance until they are committed and the measured free
+/// space reflects them. It is thread-safe.
+/// </summary>
 internal sealed class SpaceClaims
 {
     private readonly Lock _lock = new();
     private long _inFlight;
 
-    /// <summary>The changes that were applied since the last commit ended, and those that it may have missed.</summary>
+    /// <summary>
+    /// The bytes of applied changes that may not be committed yet. <c>New</c> counts those applied since the last commit ended.
+    /// <c>Old</c> counts those applied in the period before, which may have come too late for that commit.
+    /// </summary>
     private (long New, long Old) _applied;
 
     /// <summary>Returns null if all claims would exceed the limit. Dispose the result when the change is applied.</summary>
@@ -24,7 +30,10 @@ internal sealed class SpaceClaims
         }
     }
 
-    /// <summary>Call it after each commit, and now and then while there is nothing to commit.</summary>
+    /// <summary>
+    /// Forgets the claims that are certainly committed by now. Call it after each commit, and at intervals while there is nothing
+    /// to commit.
+    /// </summary>
     public void Settle()
     {
         lock (_lock)

@@ -3,13 +3,19 @@ using Quorate.Protocol;
 
 namespace Quorate.Storage.Files;
 
-/// <summary>Lets writes wait for free space, so that a full disk is a slow one and not a broken one. It is thread-safe.</summary>
+/// <summary>
+/// Lets writes wait for free space instead of failing, so that a full disk delays the member but does not stop it. It is
+/// thread-safe.
+/// </summary>
 internal sealed class SpaceWait
 {
     /// <summary>The time between two attempts of a write.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Shorter waits are not reported, because the member's other threads may be freeing space.</summary>
+    /// <summary>
+    /// A wait is reported only after this many pauses. Shorter waits are common while the member's other threads are freeing
+    /// space.
+    /// </summary>
     private const int QuietPauses = 10;
 
     private readonly Lock _lock = new();
@@ -23,7 +29,9 @@ internal sealed class SpaceWait
     /// <summary>Why the member is falling behind; null unless a write has been waiting for a second.</summary>
     public string? Reason => _reason;
 
-    /// <summary>Is cancelled once <see cref="Reason"/> is set. After the wait there is a new token.</summary>
+    /// <summary>
+    /// A token that is cancelled when <see cref="Reason"/> is set. After the wait has ended, the property returns a new token.
+    /// </summary>
     public CancellationToken Began => _began.Token;
 
     /// <summary>The error for a stream that <see cref="Began"/> has ended. Clients resume it on another member.</summary>

@@ -55,12 +55,15 @@ internal static partial class WindowsFiles
             catch (Exception error) when ((error.HResult == SharingViolation || (evenIfDenied && IsDenied(error)))
                 && Stopwatch.GetElapsedTime(start) < s_patience)
             {
-                // Try again.
+                // The file is probably still open in another program. The loop tries again after a pause.
             }
         }
     }
 
-    /// <summary>Unlike <see cref="DriveInfo"/>, this knows shares, and volumes that are mounted in a folder.</summary>
+    /// <summary>
+    /// Returns the free bytes on the volume of a path. Unlike <see cref="DriveInfo"/>, this also works for network shares, and
+    /// for volumes that are mounted in a folder.
+    /// </summary>
     public static long FreeSpace(string path)
     {
         string full = Path.GetFullPath(path);
@@ -73,7 +76,10 @@ internal static partial class WindowsFiles
         return total > 0 ? free : long.MaxValue;
     }
 
-    /// <summary>For a directory with an open file in it, .NET throws an IOException with the same result code.</summary>
+    /// <summary>
+    /// Whether an error is "access denied". It compares the result code and not the type, because for a directory with an open
+    /// file in it, .NET throws an IOException with this code.
+    /// </summary>
     private static bool IsDenied(Exception error) => error.HResult == unchecked((int)0x8007_0005);
 
     [LibraryImport("kernel32", SetLastError = true, StringMarshalling = StringMarshalling.Utf16)]

@@ -35,7 +35,7 @@ public sealed class IncomingDatabase : IDisposable
             _files.Move(_path, _snapshots.DatabasePathOf(index));
         }
 
-        // Also if the file existed: an earlier attempt may have failed at this step.
+        // Sync the directory even if the file had its final name already: an earlier attempt may have failed at this step.
         _files.SyncDirectory(_snapshots.Directory);
     }
 

@@ -74,7 +74,8 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
             }
             catch (StorageException error) when (error.InnerException is IOException)
             {
-                // The file may be intact, and only belong to another user.
+                // The file could not be read, for example because it belongs to another user. It may be intact, so do not rename
+                // it.
             }
             catch (StorageException)
             {

@@ -11,7 +11,10 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
     private const int Alignment = 8;
     private const int SearchedAtOnce = 64 * 1024;
 
-    /// <summary>The bytes of a record up to the end of its checksum: the length, and two fields with their tags.</summary>
+    /// <summary>
+    /// The length in bytes of a record's head, which reaches to the end of its checksum: the length of the frame, and the fields
+    /// for the type and the checksum with their tags.
+    /// </summary>
     private const int HeadLength = 16;
 
     /// <summary>Whether records were skipped since the last entry that was taken.</summary>
@@ -70,7 +73,8 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
             return null;
         }
 
-        // The zero ends a checksum whose last byte is damaged, so reading cannot fail. The next record shows if it is right.
+        // Append a zero, which terminates the varint even if its last byte is damaged, so that reading cannot fail. Verifying the
+        // next record then shows whether the checksum is right.
         int position = 0;
         _ = Varint.TryRead([.. varint, 0], ref position, out ulong checksum);
         long size = BinaryPrimitives.ReadInt64LittleEndian(head) & 0x00ff_ffff_ffff_ffff;
@@ -126,7 +130,8 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
             return;
         }
 
-        // A skipped record may have replaced the entry before this one, unless the same leader has written both.
+        // After a gap, one of the skipped records may have replaced the preceding entry, so that the two would not belong to the
+        // same log. That is impossible if both have the same term, because a leader never replaces its own entries.
         if (_hasGap && position > 0 && Entries[(int)position - 1].Term != entry.Term)
         {
             return;

@@ -49,7 +49,7 @@ internal static class WalSpace
         }
         catch (IOException)
         {
-            // The regular purge may have been quicker. It also reports lasting failures.
+            // The periodic purge may have deleted the same files first. If the failure is a lasting one, that purge reports it.
         }
     }
 }

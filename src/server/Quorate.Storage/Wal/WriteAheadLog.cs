@@ -8,6 +8,13 @@ namespace Quorate.Storage.Wal;
 /// The write-ahead log in etcd's format (spec 05 §2): segment files of records with one running checksum. Only one thread may use
 /// it. Every segment that a restart needs is locked.
 /// </summary>
+/// <remarks>
+/// Everything that was appended before a successful <c>Sync</c> must be there after a crash, and damage to it must not be
+/// mistaken for an interrupted write. Each batch begins with a checksum record, and is written only after the previous batch was
+/// synced. So only the last batch can be incomplete after a crash. If the reader finds a later batch behind an incomplete record,
+/// that record was durable once, and the log is reported as damaged. Cutting the log off there would silently drop entries and
+/// votes that the member has acknowledged.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class WriteAheadLog : IDisposable
 {
@@ -17,7 +24,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The size of a segment in bytes while free space is low.</summary>
     private const long SmallSegmentSize = 4_000_000;
 
-    /// <summary>Zeros are written ahead for this many batches.</summary>
+    /// <summary>Zeros are written in advance for this many batches of the current size; see <c>ZerosAfter</c>.</summary>
     private const int BatchesAhead = 32;
 
     /// <summary>
@@ -69,14 +76,17 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The number of locked segments.</summary>
     public int SegmentCount => _segments.Count;
 
-    /// <summary>A snapshot after this index makes the oldest locked segment needless. Any thread may read it.</summary>
+    /// <summary>After a snapshot beyond this index, no restart needs the oldest locked segment. Any thread may read it.</summary>
     internal ulong SecondSegmentIndex => Volatile.Read(ref _secondSegment);
 
     private IFile Current => _segments[^1].File;
 
     private long Limit => LimitOf(_files, SegmentLimit);
 
-    /// <summary>When free space becomes low, a large segment ends early, and so returns what it has preallocated.</summary>
+    /// <summary>
+    /// Whether to start a new segment, which is normally when the current one is full. When free space becomes low, a large
+    /// segment ends early to return its preallocated space, unless <c>DiskSpace.TryKeep</c> decides that keeping it is safer.
+    /// </summary>
     private bool ShouldCut() => Limit < SegmentLimit && Current.Length > Limit
         ? !((ReservingFileSystem)_files).Space.TryKeep(Current.Length - _offset)
         : _offset >= Limit;
@@ -155,7 +165,8 @@ public sealed partial class WriteAheadLog : IDisposable
         }
         else if (Limit < SegmentLimit && Current.Length == SegmentLimit)
         {
-            // The segment keeps its preallocation. But the snapshot that releases the older ones needs a little of it.
+            // Space is low, but the segment keeps its preallocation. Give back 2 MiB of it, because the snapshot that allows the
+            // older segments to be deleted needs some space.
             Current.SetLength(Math.Max(_offset, SegmentLimit - (2 << 20)));
             WalSpace.Purge(_files, _directory, _segments.Count);
         }
@@ -233,8 +244,8 @@ public sealed partial class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// The number of zeros to write after a batch. The first write to a reserved block changes the file's metadata, which the
-    /// sync has to write as well, and that doubles its time. With zeros ahead, one sync pays this for many.
+    /// The number of zeros to write after a batch. The first write to a preallocated block changes the file's metadata, which
+    /// doubles the time of the sync. With zeros written in advance, only one sync in many has this cost.
     /// </summary>
     private int ZerosAfter(int batch) => _offset + batch <= _filled || batch > MaxAhead / 8 || _hasWrittenPiece || UnsafeNoSync
         ? 0
