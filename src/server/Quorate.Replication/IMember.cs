@@ -84,7 +84,7 @@ public interface IMember
     internal TimeSpan? ReplacementDue => null;
 
     /// <summary>Lists a spare, and as the leader takes the next step towards its place.</summary>
-    internal Task<Protocol.Verdicts.SpareOfferResponse> TakeOfferAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
+    internal Task<Protocol.Verdicts.SpareOfferResponse> OfferSpareAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
         throw new NotSupportedException();
 
     /// <summary>Notes that a host is to leave, and as the leader says whether it may.</summary>

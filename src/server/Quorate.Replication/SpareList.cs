@@ -11,7 +11,7 @@ internal sealed class SpareList(MemberContext local)
 {
     private const int MaxEntries = 100;
 
-    /// <summary>Several times the pause between two offers.</summary>
+    /// <summary>How long an offer or a drain counts unless it is repeated: several times the pause between two offers.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan s_memory = TimeSpan.FromHours(1);
@@ -23,7 +23,10 @@ internal sealed class SpareList(MemberContext local)
     /// <summary>The spares that are no members yet.</summary>
     public Spare[] All => [.. WithLearners.Where(spare => MemberOf(spare) is null)];
 
-    /// <summary>A learner has no name, and makes no offers, until it has copied the data.</summary>
+    /// <summary>
+    /// All spares, including those that have become learners. Until a learner has copied the data, the list of members lacks its
+    /// name and it makes no offers, so only its last offer identifies it.
+    /// </summary>
     public Spare[] WithLearners
     {
         get
@@ -48,7 +51,8 @@ internal sealed class SpareList(MemberContext local)
         {
             Prune();
 
-            // A restart ends a drain. A caller that still waits renews it.
+            // A host that has restarted since its drain was not destroyed, so it may take a seat again. If "member drain" is
+            // still running, its next request records the drain anew.
             if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
             {
                 _drains.Remove(spare.Name);
@@ -83,7 +87,7 @@ internal sealed class SpareList(MemberContext local)
 
         if (spare.Doubt.Length == 0 && AgeOf(_stalls, spare.PeerUrls[0]) is not null)
         {
-            spare.Doubt = "its last copy made no progress";
+            spare.Doubt = "it stalled during its last attempt to join";
         }
 
         return spare;

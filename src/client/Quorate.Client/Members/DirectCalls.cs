@@ -13,6 +13,9 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
 {
     private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
 
+    /// <summary>Whether to log in at a URL that refuses the client's token. The client's own endpoints may be gone.</summary>
+    public bool LogsIn { get; init; }
+
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
     public TimeSpan Timeout { get; } = TimeoutOf(client);
 
@@ -26,7 +29,7 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
     public async Task<T> CallAsync<T>(string? url, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         CancellationToken cancellation, IPAddress? address = null)
     {
-        string? token = url is null ? null : client.Token;
+        string? token = url is null || LogsIn ? null : client.Token;
         try
         {
             return await (url is null ? client : ConnectionTo(url, address)).CallAsync(call,
@@ -74,7 +77,10 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
                 return known;
             }
 
-            return _connections[(url, address)] = new ClusterConnection(OptionsFor(client.Options, url) with
+            EtcdClientOptions options = OptionsFor(client.Options, url);
+            options = LogsIn
+                ? options with { User = client.Options.User, Password = client.Options.Password, Token = client.Token } : options;
+            return _connections[(url, address)] = new ClusterConnection(options with
             {
                 Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
             });

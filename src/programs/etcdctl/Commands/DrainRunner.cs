@@ -14,8 +14,9 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
-    private DirectCalls _direct = new(client.Connection);
+    private DirectCalls _direct = Connect(client);
     private MemberListResponse? _list;
+    private IEnumerable<string> _spareUrls = [];
     private bool _wasKnown;
 
     /// <param name="wait">The longest time without progress.</param>
@@ -41,7 +42,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
             if (state.Outcome == Outcome.NotLeader)
             {
                 // Behind a load balancer, only a new connection leads to another member.
-                await Interlocked.Exchange(ref _direct, new(client.Connection)).DisposeAsync().ConfigureAwait(false);
+                await Interlocked.Exchange(ref _direct, Connect(client)).DisposeAsync().ConfigureAwait(false);
             }
 
             await Task.Delay(s_pause).ConfigureAwait(false);
@@ -49,6 +50,9 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     }
 
     public ValueTask DisposeAsync() => _direct.DisposeAsync();
+
+    /// <summary>A successor that has started from a snapshot does not know earlier tokens, so it needs a login.</summary>
+    private static DirectCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
 
     /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>
     private static async Task<T> FirstAsync<T>(Task<T>[] calls)
@@ -65,8 +69,8 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     }
 
     /// <summary>
-    /// Null stands for the endpoints. They are not enough, because they may lead only to the host that leaves. Nor are the URLs
-    /// of the voters, which may be behind a load balancer.
+    /// Returns the URLs to call, where null stands for the client's own connection. The endpoints alone are not enough, because
+    /// they may lead only to the host that leaves. Nor are the voters' URLs, which a load balancer may hide.
     /// </summary>
     private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
         .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
@@ -76,7 +80,8 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     {
         try
         {
-            _list = await FirstAsync([.. Urls().Select(url => ListAsync(direct, url))]).ConfigureAwait(false);
+            // Since the last round, a spare may have replaced the only voter.
+            _list = await FirstAsync([.. Urls().Union(_spareUrls).Select(url => ListAsync(direct, url))]).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Code is not (StatusCode.PermissionDenied or StatusCode.InvalidArgument))
         {
@@ -95,6 +100,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
                 _wasKnown |= response.IsKnown;
                 if (response.Outcome != Outcome.NotLeader)
                 {
+                    _spareUrls = response.SpareUrls;
                     return response;
                 }
             }
@@ -107,18 +113,10 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
                     StatusCode.Unauthenticated or StatusCode.InvalidArgument => error.Message,
                     _ => reason,
                 };
-                await (error.Code == StatusCode.Unauthenticated ? TryLogInAsync() : Task.CompletedTask).ConfigureAwait(false);
             }
         }
 
         return new DrainResponse { Reason = reason };
-    }
-
-    /// <summary>A successor that has started from a snapshot does not know earlier tokens.</summary>
-    private async Task TryLogInAsync()
-    {
-        using var limit = new CancellationTokenSource(DirectCalls.TimeoutOf(client.Connection));
-        await client.AuthenticateAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     private async Task<MemberListResponse> ListAsync(DirectCalls direct, string? url)

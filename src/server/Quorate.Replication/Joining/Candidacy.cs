@@ -27,7 +27,10 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     /// <summary>The result of the last checks, which the next offer reports.</summary>
     public Fitness Fitness { get; set; } = new();
 
-    /// <summary>Whether all voters can tell an idle offer from a checked one.</summary>
+    /// <summary>
+    /// Whether the spare may skip its checks between offers. That needs voters that all recognize such an offer, and give it no
+    /// seat.
+    /// </summary>
     public bool MayIdle { get; set; }
 
     /// <summary>
@@ -70,7 +73,10 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         }
     }
 
-    /// <summary>Called before a member removes its former id, so that a cluster above --voters does not shrink.</summary>
+    /// <summary>
+    /// Stores the number of voters before a member that has lost its disk removes its former id. It offers itself with that
+    /// number afterwards, so that a cluster with more voters than --voters takes it back and does not shrink.
+    /// </summary>
     public void KeepSize(MemberListing listing)
     {
         if (VotersIn(listing.Members) > Math.Max(settings.Voters, _copy.FormerVoters))
@@ -129,7 +135,10 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
 
     private static int VotersIn(IReadOnlyList<ClusterMember> members) => members.Count(member => !member.IsLearner);
 
-    /// <summary>Without a leader that decides, spares that are learners at the same time go in the order of their ids.</summary>
+    /// <summary>
+    /// Whether a seat is vacant, judged by the spare itself under a leader that knows no spares. Other spares that are learners
+    /// with a lower id count as voters already, so that two spares do not both take the last seat.
+    /// </summary>
     private static async Task<bool> HasVacancyAsync(ClusterFinder finder, MemberListing listing, SpareOfferRequest offer,
         CancellationToken cancellation)
     {

@@ -157,9 +157,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     TimeSpan? IMember.ReplacementDue =>
         Findings.All.Any(each => each.Kind == ConcernKind.ReplacementPending) ? Findings.ReplacementDue : null;
 
-    Task<SpareOfferResponse> IMember.TakeOfferAsync(SpareOfferRequest offer) => _parts.SpareOffers.TakeAsync(offer);
+    Task<SpareOfferResponse> IMember.OfferSpareAsync(SpareOfferRequest offer) => _parts.SpareOffers.RespondAsync(offer);
 
-    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.Drains.TakeAsync(request);
+    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.Drains.RespondAsync(request);
 
     /// <inheritdoc cref="Quorate.Replication.Upkeep.Removal.HasHandedOver"/>
     internal bool HasHandedOver => _parts.Removal.HasHandedOver;

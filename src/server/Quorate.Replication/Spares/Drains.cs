@@ -9,13 +9,16 @@ using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;
 
-/// <summary>Notes that a host is to leave, and says whether it may. The offers of a spare then move its seat.</summary>
+/// <summary>
+/// Responds to "member drain": records that a host is to leave, and says whether it can be destroyed yet. It does not move the
+/// host's seat. <see cref="SpareOffers"/> does that when a spare next offers itself.
+/// </summary>
 internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarrier reads)
 {
-    /// <summary>The drained members that had a seat a moment ago, by name.</summary>
+    /// <summary>The draining voters, by name, kept briefly so that they can be called after their removal.</summary>
     private readonly ConcurrentDictionary<string, (ClusterMember Member, long At)> _leaving = [];
 
-    public async Task<DrainResponse> TakeAsync(DrainRequest request)
+    public async Task<DrainResponse> RespondAsync(DrainRequest request)
     {
         string name = request.Name;
         bool isKnown = request.WasKnown || local.Spares.WasDraining(name) || MemberNamed(name) is not null
@@ -26,7 +29,15 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         }
 
         RememberSeat(name);
-        var response = new DrainResponse { IsKnown = isKnown };
+        var response = new DrainResponse
+        {
+            IsKnown = isKnown,
+            SpareUrls =
+            {
+                local.Spares.WithLearners.Where(spare => spare.Obstacle.Length == 0)
+                    .SelectMany(spare => DialableUrls.Of(spare.ClientUrls, spare.PeerUrls)),
+            },
+        };
         try
         {
             (response.Outcome, response.Reason) = local.IsLeader switch
@@ -70,7 +81,8 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
 
     private async Task<(Outcome, string)> DecideAsync(string name)
     {
-        // No promotion of this host is proposed from now on, but one may be in the log already.
+        // The drain is recorded, so no promotion of this host is proposed from now on. One may be in the log already, and the
+        // list of members shows it only once it is applied. The read barrier also proves that this member still leads.
         ulong last = await local.OnLoopAsync(node => node.LogEntries.LastIndex, local.Ending).ConfigureAwait(false);
         for (int rounds = 0; rounds == 0 || local.AppliedIndex < last; rounds++)
         {
@@ -86,14 +98,15 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         ClusterView view = local.Cluster;
         switch (MemberNamed(name))
         {
-            case { IsLearner: false } leaving:
-                return DescribeProgress(view, leaving);
+            case { IsLearner: false }:
+                return DescribeProgress(view);
             case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
                 await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
                 return (Outcome.Moving, "its learner is removed");
         }
 
-        // The clients of a destroyed host wait for their timeouts. A member closes its peer port after their connections.
+        // If the host were destroyed with open connections, its clients would wait for their timeouts. A member closes its peer
+        // port after its clients' connections, so those are closed once it no longer responds there.
         if (_leaving.TryGetValue(name, out var former)
             && await local.AskAsync(former.Member, local.Ending).ConfigureAwait(false) is { IsOurs: true })
         {
@@ -108,7 +121,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             ? (Outcome.Done, "") : (Outcome.Blocked, "not all voters confirm yet that it has no seat");
     }
 
-    private (Outcome, string) DescribeProgress(ClusterView view, ClusterMember leaving)
+    private (Outcome, string) DescribeProgress(ClusterView view)
     {
         if (Succession.FindOpen(view) is { } open)
         {
@@ -120,7 +133,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             && (!member.HasPublished || local.PeerReports.ReportOf(member.Id) is { IsSpare: true })) is { } learner)
         {
             var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf, isPaused: false);
-            return learner.HasPublished && finder.FindCutOff(learner.Id, leaving) is { } cutOff
+            return learner.HasPublished && finder.FindCutOff(learner) is { } cutOff
                 ? (Outcome.Blocked, $"{cutOff.Name} is not connected to the successor {learner.Name}")
                 : (Outcome.Moving, "a spare copies the data");
         }

@@ -5,8 +5,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Spares;
 
 /// <summary>
-/// Removes the voter that a <see cref="Succession"/> leaves over. It needs no offer and no command, because a crash of their
-/// caller must not leave the cluster with a voter too many.
+/// Ends a <see cref="Succession"/> in which both members vote, by removing the predecessor, or the successor if that has failed.
+/// The leader does this by itself, so that a crash of the spare or of "member drain" cannot leave an extra voter behind.
 /// </summary>
 internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
 {
@@ -75,7 +75,8 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
             return;
         }
 
-        // The next leader completes it without an election. If no other voter would, this one removes itself.
+        // A leader that removed itself would cause an election, so it transfers the leadership, and the next leader removes it.
+        // It removes itself only if no other voter runs a release that completes handovers.
         bool WouldComplete(ulong id) => up.GetValueOrDefault(id) is { KnowsHandovers: true };
         if (predecessor.Id == local.Id && up.Keys.Any(WouldComplete))
         {

@@ -3,7 +3,7 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Spares;
 
 /// <summary>Whether the cluster has a place for a spare now.</summary>
-/// <param name="Reason">Why it has or has not, as a clause.</param>
+/// <param name="Reason">Why there is a place or none, as a clause that can follow "because".</param>
 /// <param name="Silent">The voter whose place it is, or would be; null for a vacancy, and if all voters are there.</param>
 internal sealed record Place(bool IsFree, string Reason, ClusterMember? Silent = null)
 {

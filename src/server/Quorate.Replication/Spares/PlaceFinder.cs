@@ -9,7 +9,7 @@ namespace Quorate.Replication.Spares;
 internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ulong, ContactListResponse?> reportOf,
     bool isPaused)
 {
-    /// <summary>A draining voter that is silent for this long is replaced as a dead one is.</summary>
+    /// <summary>A voter that falls silent during its drain counts as dead after this time, not after the usual one.</summary>
     private static readonly TimeSpan s_drainPatience = TimeSpan.FromSeconds(5);
 
     private readonly ClusterMember[] _voters = view.Voters;
@@ -20,8 +20,13 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     public TimeSpan PatienceWith(ClusterMember voter, Spare spare) =>
         IsUrgent(voter) && s_drainPatience < PatienceOf(spare) ? s_drainPatience : PatienceOf(spare);
 
-    /// <summary>A place is free because it is vacant, or its voter is silent, draining or badly placed, in this order.</summary>
-    /// <param name="learner">The id of the spare, or 0. It can succeed only the running voter that it was added for.</param>
+    /// <summary>
+    /// Looks for a seat that a spare can take. In order of preference, that is a vacant seat, or the seat of a voter that is
+    /// silent, is being drained, or is in a zone with too many voters.
+    /// </summary>
+    /// <param name="learner">
+    /// The spare's member id, or 0 if it has none yet. A learner can succeed only the running voter that it was added for.
+    /// </param>
     public Place Find(Spare spare, ulong learner = 0)
     {
         if (spare.Obstacle.Length > 0 || Succession.FindOpen(view) is not null)
@@ -57,15 +62,33 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     }
 
     /// <summary>
-    /// The spare with the lowest rank goes first. The crowd is the number of remaining voters that may share its zone.
+    /// Orders the spares that could take a seat; the lowest rank goes first. A spare whose copy may fail goes last. The crowd is
+    /// the number of remaining voters in the spare's zone, or in any zone if the spare has none.
     /// </summary>
     public (bool IsDoubted, int Crowd) RankOf(Spare spare, Place place) => (spare.Doubt.Length > 0, _voters.Count(voter =>
         local.IsConnected(voter.Id) && voter.Id != place.Leaving?.Id && ZoneOf(voter) is { Length: > 0 } zone
         && (zone == spare.Zone || spare.Zone.Length == 0)));
 
-    /// <summary>Returns a voter that stays, and has no link to the learner. The cluster would then depend on a third.</summary>
-    public ClusterMember? FindCutOff(ulong learner, ClusterMember leaving) => Array.Find(_voters, voter => voter.Id != leaving.Id
-        && reportOf(voter.Id) is { } report && !report.Contacts.Any(each => each.MemberId == learner && each.IsConnected));
+    /// <summary>
+    /// Returns a running voter that would remain after a learner's handover, and has no link to that learner. The two could not
+    /// form a majority without the leader, so the handover would lower the failure tolerance. Returns null for a learner that
+    /// succeeds no running voter.
+    /// </summary>
+    public ClusterMember? FindCutOff(ClusterMember learner)
+    {
+        if (Succession.PredecessorOf(view, learner.Id) is not { } leaving)
+        {
+            return null;
+        }
+
+        // Go etcd does not report its links, so the learner's own report stands for a voter that has sent none.
+        return Array.Find(_voters, voter => voter.Id != leaving.Id && voter.Id != local.Id && (reportOf(voter.Id) is { } report
+            ? !HasLink(report, learner)
+            : local.IsConnected(voter.Id) && !HasLink(local.PeerReports.ReportOf(learner.Id), voter)));
+    }
+
+    private static bool HasLink(ContactListResponse? report, ClusterMember peer) =>
+        report is not null && report.Contacts.Any(contact => contact.MemberId == peer.Id && contact.IsConnected);
 
     private Place FindEmpty(Spare spare)
     {
@@ -99,15 +122,23 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         };
     }
 
-    /// <summary>A voter that can only call, and not be called, has short gaps between its messages.</summary>
+    /// <summary>
+    /// A voter that can call the leader but cannot be called counts as disconnected between its messages. Such short gaps are
+    /// not silence.
+    /// </summary>
     private bool IsSilent(ClusterMember voter) => local.Silence.Of(voter.Id) > local.Options.ElectionTimeout / 2;
 
     private bool IsDraining(ClusterMember voter) => local.Spares.IsDraining(voter.Name);
 
-    /// <summary>The caller must have asked during the silence. A host that reboots after a failed drain keeps its seat.</summary>
+    /// <summary>
+    /// Whether somebody has asked for this voter's drain since it fell silent. The window is shorter than the silence that a
+    /// replacement needs, so a host that reboots after its drain command has failed keeps its seat.
+    /// </summary>
     private bool IsUrgent(ClusterMember voter) => local.Spares.IsDraining(voter.Name, within: s_drainPatience * 0.8);
 
-    /// <summary>Any other voter would exit after a move that nobody has asked for.</summary>
+    /// <summary>
+    /// Whether a voter keeps running as a spare after it has lost its seat. Others exit, so only a drain may move them.
+    /// </summary>
     private bool CanWaitAsSpare(ClusterMember voter) => voter.Id == local.Id
         ? local.Options is { CanBeSpare: true, IsEmbedded: false } : reportOf(voter.Id) is { CanBeSpare: true };
 
@@ -115,7 +146,9 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
 
     private int CountIn(string zone) => _voters.Count(voter => ZoneOf(voter) == zone);
 
-    /// <summary>For how long a majority with the leader has not heard from a voter; null if too few can tell.</summary>
+    /// <summary>
+    /// Returns the time for which a majority that includes the leader has not heard from a voter; null if too few report it.
+    /// </summary>
     private TimeSpan? SilenceOf(ClusterMember silent)
     {
         TimeSpan own = local.Silence.Of(silent.Id);

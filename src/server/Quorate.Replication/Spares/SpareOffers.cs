@@ -16,7 +16,7 @@ namespace Quorate.Replication.Spares;
 internal sealed class SpareOffers(MemberContext local, SeatChanges changes, ReadBarrier reads, MembershipRequests members,
     ReplicatedState stores)
 {
-    /// <summary>A spare in a zone that has a voter gives the others this long to offer themselves.</summary>
+    /// <summary>A spare that is not the best possible choice waits this long, so that a better one can offer itself.</summary>
     private static readonly TimeSpan s_headStart = TimeSpan.FromSeconds(4);
 
     private readonly PromotionCheck _promotion = new(local, reads);
@@ -26,20 +26,23 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
     private bool IsPaused => PauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
 
-    /// <summary>The moves for the spread that this member has begun since the last day without one.</summary>
+    /// <summary>How many seats this member has moved to even out the zones. A day without a move resets the count.</summary>
     private int RecentSpreads => local.Options.Time.GetElapsedTime(_spreads.Last).TotalDays < 1 ? _spreads.Count : 0;
 
-    /// <summary>It cannot be cancelled, so that a promotion follows its removal also if the spare has hung up.</summary>
-    public async Task<SpareOfferResponse> TakeAsync(SpareOfferRequest offer)
+    /// <summary>
+    /// Records an offer and, on the leader, makes the next change for it. The call cannot be cancelled: once a dead voter has
+    /// been removed, its successor must be promoted even if the spare has closed the connection.
+    /// </summary>
+    public async Task<SpareOfferResponse> RespondAsync(SpareOfferRequest offer)
     {
         TimeSpan waited = local.Spares.Note(offer.Spare);
         Spare spare = local.Spares.Annotate(offer.Spare);
-        SpareOfferResponse response = await TakeTurnAsync(offer, spare, waited).ConfigureAwait(false);
+        SpareOfferResponse response = await DecideExclusivelyAsync(offer, spare, waited).ConfigureAwait(false);
         (response.IsDrained, response.IsPaused) = (spare.Obstacle == Placement.Drained, IsPaused);
         return response;
     }
 
-    private async Task<SpareOfferResponse> TakeTurnAsync(SpareOfferRequest offer, Spare spare, TimeSpan waited)
+    private async Task<SpareOfferResponse> DecideExclusivelyAsync(SpareOfferRequest offer, Spare spare, TimeSpan waited)
     {
         if (!local.IsLeader)
         {
@@ -85,7 +88,8 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         (PlaceFinder finder, Place place) = await FindPlaceAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
         Announce(place, spare, isCopying: learner is not null);
 
-        // A learner whose id is for another seat than the one that is free must start again.
+        // A learner's id names the voter that it succeeds. If only another voter's seat is free now, the learner is removed
+        // below, so that the spare can join again with an id for that seat.
         if (!place.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
         {
             return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = place.Reason };
@@ -105,7 +109,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         {
             return Wait(better);
         }
-        else if (await MakeRoomAsync(view, spare).ConfigureAwait(false) is { } obstacle)
+        else if (await MakeRoomAsync(view, spare, finder).ConfigureAwait(false) is { } obstacle)
         {
             Announce(place with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
             local.Findings.Report("vacancy", (place.Silent ?? place.Leaving) is not null || waited < SpareList.Lifetime ? []
@@ -127,7 +131,10 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         return new SpareOfferResponse { Outcome = Outcome.Changed, Reason = place.Reason };
     }
 
-    /// <summary>The last reports show that there is no place. That there is one, only fresh reports show.</summary>
+    /// <summary>
+    /// Finds a seat for a spare. The voters' stored reports are enough to refuse an offer. They may be too old to justify a
+    /// change, so the voters are asked again before a seat counts as free.
+    /// </summary>
     private async Task<(PlaceFinder, Place)> FindPlaceAsync(ClusterView view, Spare spare, ulong learner, TimeSpan waited)
     {
         // The time doubles with each move for the spread, so that a zone that comes and goes causes only a few.
@@ -167,8 +174,10 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         };
     }
 
-    /// <summary>Returns why no learner can be added now; null if one can. It removes a dead one that is in the way.</summary>
-    private async Task<string?> MakeRoomAsync(ClusterView view, Spare spare)
+    /// <summary>
+    /// Returns why no learner can be added now; null if one can. It removes a learner that is in the way and is dead or stalled.
+    /// </summary>
+    private async Task<string?> MakeRoomAsync(ClusterView view, Spare spare, PlaceFinder finder)
     {
         ClusterMember[] learners = [.. view.Sorted.Where(member => member.IsLearner)];
         bool IsDead(ClusterMember learner) => local.Silence.Of(learner.Id) >= PatienceWith(learner, view, spare);
@@ -183,15 +192,18 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
         if (Array.Find(learners, learner => !IsDead(learner) && MayBeJoining(learner)) is { } joining)
         {
+            // A spare that has stalled itself displaces nobody. Otherwise two spares could displace each other without end.
+            ClusterMember? cutOff = joining.HasPublished ? finder.FindCutOff(joining) : null;
             if (spare.Doubt.Length > 0
-                || !await _copy.IsStalledAsync(joining, PatienceWith(joining, view, spare), stores.Backend.Size)
-                    .ConfigureAwait(false))
+                || !await _copy.IsStalledAsync(joining, cutOff is not null, PatienceWith(joining, view, spare),
+                    stores.Backend.Size).ConfigureAwait(false))
             {
                 return $"{joining.Label} is joining first";
             }
 
             local.Spares.NoteStall(joining);
-            await changes.RemoveAsync(view, joining, "its copy made no progress", () => true).ConfigureAwait(false);
+            string cause = cutOff is null ? "its copy made no progress" : $"it had no link to {cutOff.Label}";
+            await changes.RemoveAsync(view, joining, cause, () => true).ConfigureAwait(false);
             return "a stalled learner was in the way";
         }
 
@@ -204,15 +216,19 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         Succession.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
             ? SpareList.Lifetime : PlaceFinder.PatienceOf(spare);
 
-    /// <summary>A learner that runs Quorate and has not reported yet may be a spare.</summary>
+    /// <summary>
+    /// Whether a learner may be on its way to a vote, and is not meant to stay a learner. Until a learner that runs Quorate has
+    /// reported which it is, it counts as a spare.
+    /// </summary>
     private bool MayBeJoining(ClusterMember learner) => !local.IsConnected(learner.Id)
         ? local.Silence.Of(learner.Id) < SpareList.Lifetime
         : !learner.HasPublished
             || (local.PeerReports.ReportOf(learner.Id)?.IsSpare ?? local.Transport.HonoursProposalTerms(learner.Id));
 
     /// <summary>
-    /// Gives a learner its place. A dead voter is removed first: with one voter more, the quorum would depend on the newcomer.
-    /// A running one is left to <see cref="HandoverCompletion"/>: with one voter less, the cluster would tolerate less.
+    /// Promotes a learner, in the order that keeps the quorum safest. A dead voter is removed before the promotion, because an
+    /// additional voter would raise the quorum, and the cluster would then depend on the newcomer. A running voter is removed
+    /// afterwards, by <see cref="HandoverCompletion"/>, because the cluster would tolerate one failure less in between.
     /// </summary>
     private async Task SeatAsync(ClusterView view, ClusterMember learner, Spare spare, Place place, PlaceFinder finder,
         Func<bool> isWilling)
@@ -222,7 +238,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
             throw notReady;
         }
 
-        if (place.Leaving is { } leaving && finder.FindCutOff(learner.Id, leaving) is { } cutOff)
+        if (place.Leaving is not null && finder.FindCutOff(learner) is { } cutOff)
         {
             throw new EtcdException(Grpc.Core.StatusCode.Unavailable, $"{cutOff.Label} is not connected to this spare");
         }

@@ -66,7 +66,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
     }
 
     public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation) =>
-        CallAsync(endpoint, Offer, s_changeTimeout, machine => machine.Member!.TakeOfferAsync(offer));
+        CallAsync(endpoint, Offer, s_changeTimeout, machine => machine.Member!.OfferSpareAsync(offer));
 
     public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
         CallAsync(endpoint, Describe, s_timeout, machine => Task.FromResult(machine.Joiner!.Describe()));

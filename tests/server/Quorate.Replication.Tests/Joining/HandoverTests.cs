@@ -92,7 +92,7 @@ public sealed class HandoverTests
 
         Spare rebooted = Assert.Single(Leader.Report.Spares);
         (rebooted.Obstacle, rebooted.UptimeMs) = ("", 1000);
-        Assert.False(_cluster.Wait(Leader.TakeOfferAsync(new SpareOfferRequest { Spare = rebooted })).IsDrained);
+        Assert.False(_cluster.Wait(Leader.OfferSpareAsync(new SpareOfferRequest { Spare = rebooted })).IsDrained);
     }
 
     [Fact]
@@ -113,7 +113,7 @@ public sealed class HandoverTests
         Drain("d");
         _cluster.RunFor(s_step);
         (rebooted.UptimeMs, rebooted.PeerUrls[0]) = (10, "http://rebooted:2380");
-        _cluster.Wait(Leader.TakeOfferAsync(new SpareOfferRequest { Spare = rebooted }));
+        _cluster.Wait(Leader.OfferSpareAsync(new SpareOfferRequest { Spare = rebooted }));
 
         Assert.All(Leader.Report.Spares, spare => Assert.Empty(spare.Obstacle));
     }
@@ -122,11 +122,63 @@ public sealed class HandoverTests
     public void A_running_voter_keeps_its_seat_while_a_remaining_one_has_no_link_to_the_successor()
     {
         AddSpare("d");
-        _cluster[2].Unreachable = _cluster[3];
+        _cluster[2].Unreachable = [_cluster[3]];
         Drain("b");
         _cluster.RunFor(s_patience / 2);
 
         Assert.Equal(("? a b c", "c is not connected to the successor d"), (Members, Drain("b").Reason));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_successor_without_a_link_to_a_remaining_voter_makes_way_before_the_drain_gives_up(bool voterRunsGo)
+    {
+        AddSpare("d");
+        (_cluster[2].Unreachable, _cluster[3].Unreachable, _cluster[2].ImitatesGo) = ([_cluster[3]], [_cluster[2]], voterRunsGo);
+        Drain("b");
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        AddSpare("e");
+
+        // The command waits for 30 seconds by default. The learner's log grows meanwhile, which must not count as progress.
+        for (int seconds = 0; seconds < 22 && Drain("b").Outcome != Outcome.Done; seconds++)
+        {
+            _cluster.Put(_cluster[0], "key", "value");
+            _cluster.RunFor(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal("a c e", Members);
+        Assert.Contains(_cluster[0].Lines, line => line.Contains("because it had no link to member c"));
+    }
+
+    [Fact]
+    public void Spares_that_a_voter_cannot_reach_do_not_displace_each_other_without_end()
+    {
+        AddSpare("d");
+        AddSpare("e");
+        _cluster[2].Unreachable = [_cluster[3], _cluster[4]];
+        for (int seconds = 0; seconds < 90; seconds++)
+        {
+            Drain("b");
+            _cluster.RunFor(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(("? a b c", 1), (Members, Leader.Cluster.LowestRemoved.Count()));
+    }
+
+    [Fact]
+    public void A_successor_that_stays_connected_but_unfit_is_removed_after_a_minute()
+    {
+        AddSpare("d");
+        Drain("b");
+        _cluster.Machines.ForEach(machine => machine.LinkDelay = s_step);
+        _cluster.Until(() => Members == "a b c d");
+        _cluster[3].IgnoresQuestions = true;
+        _cluster.RunFor(TimeSpan.FromSeconds(50));
+        Assert.Equal("a b c d", Members);
+
+        _cluster.RunFor(TimeSpan.FromSeconds(15));
+        Assert.Equal("a b c", Members);
     }
 
     [Fact]
@@ -184,8 +236,10 @@ public sealed class HandoverTests
         Assert.StartsWith("The spare d takes no seat: its quota", Assert.Single(Leader.Verdict.Placement.DescribeObstacles()));
     }
 
-    [Fact]
-    public void A_connected_learner_without_progress_makes_way_for_another_spare()
+    [Theory]
+    [InlineData(0, "a b e")]
+    [InlineData(1, "? a b c")]
+    public void A_connected_learner_makes_way_for_another_spare_only_if_its_copy_does_not_grow(int growth, string expected)
     {
         AddSpare("d");
         _cluster.Loses = _cluster.LosesSnapshot = message => message.To == _cluster[3].Member?.Id;
@@ -193,8 +247,13 @@ public sealed class HandoverTests
         _cluster.RunFor(1.5 * s_patience);
         Assert.Equal("? a b c", Members);
         AddSpare("e");
-        _cluster.RunFor(2 * s_patience);
-        Assert.Equal("a b e", Members);
+        for (int seconds = 0; seconds < 2 * s_patience.TotalSeconds; seconds++)
+        {
+            _cluster[0].CopiedBytes += growth;
+            _cluster.RunFor(TimeSpan.FromSeconds(1));
+        }
+
+        Assert.Equal(expected, Members);
     }
 
     [Fact]

@@ -112,7 +112,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             ChangeAsync("remove", Reach(endpoint).RemoveMemberAsync(id, cancellation));
 
         public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer,
-            CancellationToken cancellation) => ((IMember)Reach(endpoint)).TakeOfferAsync(offer);
+            CancellationToken cancellation) => ((IMember)Reach(endpoint)).OfferSpareAsync(offer);
 
         public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation)
         {

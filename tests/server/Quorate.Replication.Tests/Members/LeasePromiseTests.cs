@@ -71,7 +71,7 @@ public sealed class LeasePromiseTests
     {
         VirtualMember leader = Start();
         _cluster.RunFor(TimeSpan.FromSeconds(6));
-        leader.Unreachable = Followers[1];
+        leader.Unreachable = [Followers[1]];
         Grant(Id, ttl: 3);
 
         for (int attempt = 0; attempt < 4; attempt++)

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
@@ -66,6 +67,15 @@ public sealed class MemoryQuotaTests
         Assert.Equal(EtcdErrorKind.NoSpace, Assert.Throws<EtcdException>(() => SetLimit(11)).Kind);
 
         void SetLimit(int keys) => Apply(new() { AuthRoleAdd = new() { Name = $"quorate-limit:keys={keys}:".PadRight(30_000) } });
+    }
+
+    [Fact]
+    public void The_spares_can_be_paused_during_the_refusal()
+    {
+        Fill();
+        Apply(new() { AuthRoleAdd = new() { Name = PauseRole.NameOf(_cluster.Time.GetUtcNow().AddHours(1)) } });
+
+        Assert.InRange(((IMember)_cluster.Leader.Running).Report.PauseMs, 3_590_000, 3_601_000);
     }
 
     [Fact]

@@ -58,8 +58,11 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>Transforms each Raft snapshot that this member receives.</summary>
     public Func<Snapshot, Snapshot> AdjustSnapshot { get; set; } = snapshot => snapshot;
 
-    /// <summary>A peer that this member alone sees as disconnected.</summary>
-    public VirtualMember? Unreachable { get; set; }
+    /// <summary>The peers that this member alone sees as disconnected.</summary>
+    public VirtualMember[] Unreachable { get; set; } = [];
+
+    /// <summary>How many bytes of a database this member claims to have copied to any peer ahead of a snapshot.</summary>
+    public long CopiedBytes { get; set; }
 
     public List<string> Lines { get; } = [];
 
@@ -188,11 +191,13 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     public DateTimeOffset? ActiveSince(ulong id) =>
         _peers.TryGetValue(id, out DateTimeOffset since) && cluster.Find(id) is { IsConnected: true } peer && IsConnected
-            && peer != Unreachable
+            && !Unreachable.Contains(peer)
             ? new[] { since, _connectedSince, peer._connectedSince }.Max()
             : null;
 
     IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => Knows(id) && cluster.Find(id) is { } peer ? [peer.PeerUrl] : null;
+
+    long IPeerTransport.CopiedBytes(ulong member) => CopiedBytes;
 
     bool IPeerTransport.HonoursProposalTerms(ulong id) => cluster.Find(id) is not { ImitatesGo: true };
 

@@ -34,7 +34,7 @@ internal sealed class ContactService(ServiceContext services) : Contacts.Contact
         }
 
         return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
-            : await services.Member.TakeOfferAsync(request).ConfigureAwait(false);
+            : await services.Member.OfferSpareAsync(request).ConfigureAwait(false);
     }
 
     public override async Task<DrainResponse> Drain(DrainRequest request, ServerCallContext context)
