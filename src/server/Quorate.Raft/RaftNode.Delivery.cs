@@ -4,13 +4,17 @@ using Quorate.Raft.Replication;
 namespace Quorate.Raft;
 
 /// <summary>
-/// Replaces a leader whose heartbeats arrive while its entries do not, as on links that drop large packets. A follower with
-/// nothing to write or apply names the end of its log in its heartbeat responses, in fields that etcd leaves empty and ignores.
-/// That tells lost entries from slow disks, which another leader would not cure.
+/// Replaces a leader whose heartbeats reach the followers while its entries do not, as on links that drop large packets. A
+/// follower that has nothing to write or apply is called idle. It reports the index and term of its last entry in its heartbeat
+/// responses, in fields that etcd leaves empty and ignores. If a follower stays idle although the leader has sent it entries,
+/// these entries are being lost. A follower with a slow disk is not idle, so it causes no change of leader, which would not help.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Responses pass through the host's writer too, so one of them may be there at a tick.</summary>
+    /// <summary>
+    /// Whether this follower has nothing to write or apply. One tick of waiting for the disk is tolerated, because responses to
+    /// appends pass through the host's log writer even if there is nothing to write, and a tick may find one there.
+    /// </summary>
     private bool ReportsIdleness => _options.HandsOverWhenStalled && _stalledTicks <= 1 && _log.Durable == _log.LastIndex
         && _log.Applied >= _log.Committed;
 
@@ -24,9 +28,11 @@ public sealed partial class RaftNode
     });
 
     /// <summary>
-    /// Makes another voter campaign if a majority without this leader either has the first pending entry, or has been idle
-    /// without it for some ticks. An ordinary transfer would wait for the successor to catch up. The pending entries may be
-    /// lost, as in any election. Returns the successor, or 0.
+    /// Makes another voter campaign if this leader's entries do not arrive. That requires a majority, not counting this leader,
+    /// in which each voter either has the first uncommitted entry or has been idle without it for <paramref name="ticks"/> ticks,
+    /// and at least one is idle. The successor is told to campaign at once, because an ordinary transfer would wait for it to
+    /// catch up, which it cannot. Uncommitted entries may be lost, as in any election. Returns the successor's id, or 0 if there
+    /// is none.
     /// </summary>
     internal ulong HandOverIfUndelivered(int ticks)
     {
@@ -43,7 +49,7 @@ public sealed partial class RaftNode
             return 0;
         }
 
-        // Only the longest log gets the votes of all others.
+        // Choose the voter with the most up-to-date log, because the others refuse their votes to a log that is behind their own.
         (ulong successor, Progress chosen) = fit.MaxBy(other =>
             (other.Progress.Idle?.LogEnd ?? (_term, other.Progress.Match), IsHeard(other.Progress), -other.Progress.Handovers));
         if (!IsHeard(chosen))
@@ -56,7 +62,8 @@ public sealed partial class RaftNode
         SendTimeoutNow(successor);
         return successor;
 
-        // A lost packet also holds up the heartbeats behind it until the stream is reopened, so the reports may have gaps.
+        // A follower is starved if it has reported idleness over a long enough period, and has done so recently. Its reports may
+        // have gaps, because a lost packet also holds up the heartbeats behind it until the stream is reopened.
         bool IsStarved(Progress each) => each.Idle is { } idle && idle.Last - idle.First >= ticks && _ticks - idle.Last < ticks;
 
         bool IsHeard(Progress each) => each.Idle is not { } idle || _ticks - idle.Last < _options.ElectionTick;

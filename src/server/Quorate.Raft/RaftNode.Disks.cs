@@ -3,15 +3,16 @@ using Quorate.Raft.Quorum;
 namespace Quorate.Raft;
 
 /// <summary>
-/// Slow disks. A leader hands over only to members whose disks are much faster than its own, and elections wait for votes that
-/// take long to become durable. So one slow disk costs a leader, and slow disks everywhere cost only time.
+/// Handles slow disks. A leader whose disk has stalled transfers its leadership, but only to a member whose disk is much faster.
+/// Elections wait longer if votes take long to become durable. So if only the leader's disk is slow, the cluster gets a new
+/// leader; if all disks are slow, it keeps its leader and merely runs more slowly.
 /// </summary>
 public sealed partial class RaftNode
 {
     /// <summary>A successor's disk must be this many times as fast as the leader's.</summary>
     private const int FasterDisk = 4;
 
-    /// <summary>Elections wait for syncs of up to this many election timeouts.</summary>
+    /// <summary>The upper limit of <see cref="_voteTicks"/>, as a number of election timeouts.</summary>
     private const int SlowestVote = 5;
 
     /// <summary>For how many ticks this member's disk has had work and has not acknowledged any.</summary>
@@ -22,7 +23,10 @@ public sealed partial class RaftNode
     /// <summary>How many ticks the last append that needed a sync has taken.</summary>
     private long _lastSyncTicks;
 
-    /// <summary>How many ticks a vote has needed to become durable, here or elsewhere, since a leader last committed.</summary>
+    /// <summary>
+    /// An estimate of how many ticks a voter needs to make its vote durable. It grows with slow votes of this member or of
+    /// others, and returns to 0 when a leader has committed an entry of the current term.
+    /// </summary>
     private int _voteTicks;
 
     /// <summary>The last term in which this member's election timed out; 0 after a late vote was taken into account.</summary>
@@ -32,15 +36,18 @@ public sealed partial class RaftNode
     private ulong _yieldedTerm;
 
     /// <summary>
-    /// The election timeout in ticks. A voter may have to finish another sync before that of its vote. A pre-vote needs no sync.
+    /// The election timeout in ticks, extended by the time that slow voters need. It allows for two syncs, because a voter may
+    /// have to finish another sync before that of its vote. It is not extended while there is a leader, nor during a pre-vote,
+    /// which needs no sync.
     /// </summary>
     internal int StretchedTimeout => _leader != 0 || Role == RaftRole.PreCandidate
         ? _electionTimeout
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 
     /// <summary>
-    /// Measures this member's disk at each tick. Returns true if the election timer must stand still: without a leader, what is
-    /// being written is a term or a vote, and nobody can react before it is durable.
+    /// Measures this member's disk at each tick. Returns true if the election timer must stand still, which is the case while
+    /// there is no leader and a write is pending. That write is a new term or a vote, and the other members hear of it only once
+    /// it is durable, so the time until then must not count against the election.
     /// </summary>
     private bool TickDisk()
     {
@@ -57,15 +64,17 @@ public sealed partial class RaftNode
             return false;
         }
 
-        // One stall is an outage, which says nothing about the next sync. Two in a row are a slow disk.
+        // A single slow sync may be a passing outage, which says nothing about the next sync. So the estimate grows only as far
+        // as both the previous sync and the current one were slow.
         long repeated = Math.Min(_stalledTicks, _lastSyncTicks);
         AllowForVotes((int)repeated - 1);
         return true;
     }
 
     /// <summary>
-    /// A vote for an election that this member has given up shows that the voter's disk needs more time. After a slow refusal,
-    /// the timer starts anew: the voter may be the only one that can win, and has lost the time of its sync.
+    /// Adapts the election timer to votes that arrive late. A vote for an election that has already timed out here shows that the
+    /// voter's disk needs more time, so the timeout grows. A refusal restarts the timer if votes are known to be slow: the voter
+    /// that refused may be the only member that can win, and it needs time to campaign after it has waited for its sync.
     /// </summary>
     private void NoticeLateVote(Message message)
     {

@@ -6,6 +6,13 @@ namespace Quorate.Raft;
 /// <summary>
 /// Elections, with pre-votes (Ongaro's thesis §9.6) and the quorum check by which a leader keeps its lease (spec 08 §5, §6).
 /// </summary>
+/// <remarks>
+/// There is at most one leader in a term, because a candidate needs a majority, any two majorities share a voter, and a voter
+/// grants one vote in each term and stores it before it answers. That leader has every committed entry: a majority stores each
+/// such entry, so one of the leader's voters does, and a voter refuses any candidate whose log is less up to date than its own
+/// (Raft §5.4.1). Without that refusal, a new leader would overwrite acknowledged writes. Pre-votes and timeouts only decide when
+/// an election begins, so these two properties do not depend on them.
+/// </remarks>
 public sealed partial class RaftNode
 {
     private static ReadOnlySpan<byte> CampaignTransfer => "CampaignTransfer"u8;
@@ -146,8 +153,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A removed member that refuses its vote names a committed entry. It may have the longest log and cannot stand itself, so
-    /// a candidate that still needs that vote can only win by learning of the removal. What is committed holds in every term.
+    /// Advances the commit index from a refused vote. A member that has applied its own removal adds the index and term of a
+    /// committed entry to its refusals. It may have the longest log, so that it refuses everybody, and it cannot campaign itself.
+    /// A candidate that still counts it as a voter can then win only after it has learned that the removal is committed. The
+    /// message's term does not matter: a committed entry stays committed, and a log that has that entry also has the same entries
+    /// before it.
     /// </summary>
     private void LearnCommitFromRefusal(Message message)
     {
@@ -156,7 +166,8 @@ public sealed partial class RaftNode
         {
             _log.CommitTo(message.Commit);
 
-            // Votes must not be counted across a change of the voters.
+            // The newly committed entries may change the voters, so give up the election instead of counting its votes in another
+            // configuration.
             BecomeFollower(_term, _leader);
         }
     }

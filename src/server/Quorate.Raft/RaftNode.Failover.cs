@@ -1,12 +1,15 @@
 namespace Quorate.Raft;
 
 /// <summary>
-/// Replaces a leader whose process has ended without waiting for the election timeout. The host's evidence is only a hint: it
-/// starts a pre-vote, which the members that still trust the leader ignore. So a majority must have the same evidence.
+/// Replaces a leader whose process has ended, without waiting for the election timeout. The host reports such an end, and may be
+/// wrong. The report therefore only starts a pre-vote, and members that still hear from the leader ignore pre-votes. So a healthy
+/// leader is replaced only if a majority has lost it.
 /// </summary>
 public sealed partial class RaftNode
 {
-    /// <summary>The leader whose end has begun this member's last campaign early; 0 if it began in another way.</summary>
+    /// <summary>
+    /// The id of the leader whose reported end made this member start its last campaign; 0 if that campaign had another cause.
+    /// </summary>
     private ulong _stoppedLeader;
 
     /// <summary>The term in which a leader's end was last reported.</summary>
@@ -33,7 +36,8 @@ public sealed partial class RaftNode
             }
             else if (_ignoredPreVote is { } request && request.Term == _term + 1)
             {
-                // Its sender has noticed the end first, and asks again only after an election timeout.
+                // Another follower noticed the leader's end earlier, and this member ignored its pre-vote request. Answer that
+                // request now, because the sender would repeat it only after an election timeout.
                 Step(request);
             }
         }
@@ -46,9 +50,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Called while an election is undecided. Among five voters, two early pre-candidates may both win before they hear of each
-    /// other, and split the votes. If only the vote of the stopped leader is missing, neither can win, so they start again.
-    /// They do so only once: that leader may be back, and new terms without a pause would keep its vote from ever counting.
+    /// Repeats an early election whose votes are split. It is called while the election is undecided. Among five voters, two
+    /// members may both win their pre-votes before they hear of each other, and then get two votes each. If only the vote of the
+    /// stopped leader is missing, neither can win, so both start again without waiting for the timeout. They do so only once: the
+    /// former leader may be running again, and its vote would always come too late if new terms followed each other without a
+    /// pause.
     /// </summary>
     private void RepeatSplitElection()
     {
@@ -60,10 +66,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// All followers notice the leader's end at once, so random timeouts do not keep them from splitting the votes. Instead, of
-    /// two early pre-candidates the one with the worse log gives up, or with the lower id if the logs are equal. The other one
-    /// asks again, because its rival may have ignored the first request. Returns false if the rival's request is to be ignored.
-    /// This ends with the election timeout: from then on, the rival may be an ordinary pre-candidate, which never gives up.
+    /// Chooses between two members that both campaign early. All followers notice the leader's end at the same moment, so random
+    /// timeouts do not keep them from splitting the votes. Instead, the one with the less up-to-date log gives up, or the one
+    /// with the lower id if the logs are equal. The other one repeats its pre-vote, because its rival may have ignored the first
+    /// request. Returns false if the rival's request must be ignored. The rule applies only for one election timeout: after that,
+    /// the rival may be an ordinary pre-candidate, which never gives up.
     /// </summary>
     private bool SettleEarlyRivalry(Message request)
     {

@@ -33,6 +33,7 @@ public sealed partial class RaftNode
     /// </summary>
     public bool TryPropose(IReadOnlyList<Entry> entries) => TryPropose(entries, isBoundToTerm: false);
 
+    /// <summary>Appends or forwards several entries. Returns false if this member can do neither.</summary>
     /// <param name="isBoundToTerm">True if the leader may append the entries only in the present term.</param>
     internal bool TryPropose(IReadOnlyList<Entry> entries, bool isBoundToTerm)
     {

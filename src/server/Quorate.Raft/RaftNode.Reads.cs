@@ -7,6 +7,14 @@ namespace Quorate.Raft;
 /// the count with each round of heartbeats. A member that echoes the count confirms all reads up to it. Counts grow from round to
 /// round, so a late echo of an earlier round cannot confirm a later read (B-20).
 /// </summary>
+/// <remarks>
+/// The index that a read receives must cover every entry that was committed before the read began. The leader's commit index
+/// covers those of earlier terms once it has committed an entry of its own term, so reads are postponed until then. It cannot
+/// cover entries that a later leader has committed. But a later leader needs the votes of a majority, and a member that has voted
+/// in a later term never again answers in this one. So if a majority answers in this term after the read has begun, no later
+/// leader existed when it began. Without that confirmation, a leader that is cut off would serve old values while its successor
+/// accepts writes. The argument uses no clocks.
+/// </remarks>
 public sealed partial class RaftNode
 {
     private readonly Queue<Message> _postponedReads = [];
@@ -93,8 +101,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// A read is safe once each member of a quorum has been in this term at some moment after the read began: no later leader
-    /// can have been elected before it. The leader is in this term now, and a follower that names the term was when it asked.
+    /// Whether a read needs no round of heartbeats, because this leader and the follower that asks already form a quorum. A read
+    /// is safe once each member of a quorum has been in this term at some moment after the read began, since no later leader can
+    /// then have been elected before the read. The leader is in this term now. A follower that names this term in its request was
+    /// in it when it sent the request.
     /// </summary>
     private bool IsConfirmedOnArrival(Message request)
     {

@@ -3,6 +3,13 @@ using static Quorate.Raft.Verification.Invariant;
 namespace Quorate.Raft;
 
 /// <summary>Log replication, heartbeats and snapshots (Raft §5.3, §7; spec 08 §8 to §10).</summary>
+/// <remarks>
+/// If two logs have an entry with the same index and term, they are equal up to that entry. This holds because the leader of a
+/// term creates only one entry for each index, and a follower accepts entries only if it has the entry before them. A follower
+/// may have further entries from an earlier leader, which the current one will overwrite. So it raises its commit index only as
+/// far as its log is known to match: to the last entry of the append, or to the index in a heartbeat, which the leader has
+/// limited for it. Otherwise it could apply an entry that is never committed.
+/// </remarks>
 public sealed partial class RaftNode
 {
     /// <summary>The last append that this member has accepted as a follower: the leader's term, and its last index.</summary>
@@ -272,7 +279,7 @@ public sealed partial class RaftNode
 
         while (SendAppend(message.From, progress, evenIfEmpty: false))
         {
-            // Each call fills one place of the window.
+            // Each call sends one more append, until the member has been sent all entries or flow control stops it.
         }
 
         if (message.From == _transferee && progress.Match == _log.LastIndex)
@@ -286,6 +293,11 @@ public sealed partial class RaftNode
     /// (Raft §5.4.2); earlier entries are committed with it. Returns true if <see cref="RaftLog.Settled"/> has grown, so that the
     /// other members must be informed.
     /// </summary>
+    /// <remarks>
+    /// An entry of an earlier term is not safe even on a majority. A member whose last entry has a later term could still be
+    /// elected without having it, and would overwrite it. Once a majority has an entry of the current term, only members with
+    /// that entry can be elected.
+    /// </remarks>
     private bool MaybeCommit()
     {
         ulong index = MajorityIndex();
@@ -314,7 +326,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>The receiver commits without comparing logs, so the index must not exceed what it is known to have.</summary>
+    /// <summary>
+    /// Sends a heartbeat. The receiver adopts its commit index without comparing logs, so that index is limited to the last entry
+    /// that the receiver is known to share with this leader.
+    /// </summary>
     private void SendHeartbeat(ulong member, Progress progress, ReadOnlyMemory<byte> context) => Send(new Message
     {
         Type = MessageType.Heartbeat,

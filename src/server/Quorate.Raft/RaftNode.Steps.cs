@@ -24,7 +24,8 @@ public sealed partial class RaftNode
 
         if (message.Type == MessageType.Prop)
         {
-            // A proposal with a term is only for the leader of that term: its sender repeats it in later ones.
+            // A proposal that carries a term may be appended only by the leader of that term. Its sender proposes it again in a
+            // later term if it was not committed, so forwarding it to a later leader could commit it twice.
             bool isInTime = message.Term == 0 || (message.Term == _term && Role == RaftRole.Leader);
             if (message.Entries.Count > 0 && isInTime)
             {
@@ -116,7 +117,9 @@ public sealed partial class RaftNode
         }
         else if (message.Type == MessageType.Vote && _options.PreVote && _leader == 0)
         {
-            // Pre-votes do not spread this term, so a candidate without them would climb to it one timeout at a time.
+            // The candidate has an older term, and may not use pre-votes. There is no leader, and this member's own pre-votes do
+            // not make others adopt its term. Without this refusal, which tells it the term, the candidate would catch up by only
+            // one term in each election timeout.
             SendAfter(new Message { Type = MessageType.VoteResp, To = message.From, Term = _term, Reject = true });
         }
 
@@ -219,7 +222,8 @@ public sealed partial class RaftNode
                 CountVote(message);
                 break;
             case MessageType.PreVoteResp when Role == RaftRole.PreCandidate && (message.Reject || message.Term == _term + 1):
-                // A grant names the term that was asked for. One for an earlier term says nothing about a leader elected since.
+                // A granted pre-vote carries the term that the request asked about. Grants for an earlier term are not counted,
+                // because the voter may have begun to follow a leader since then.
                 CountVote(message);
                 break;
         }

@@ -10,6 +10,21 @@ namespace Quorate.Raft;
 /// (<see cref="DequeueReady"/>). The code that runs the core and does this work is called the host. The core does no I/O, reads
 /// no clock and starts no threads. It is not thread-safe.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Raft's safety proof assumes that a member never forgets a vote or an acknowledged entry. The core runs ahead of its disk, so
+/// it keeps this invariant instead: nothing that depends on the disk takes effect before the write is durable. Vote requests,
+/// votes and responses to appends are queued with <see cref="SendAfter"/>, and the host sends them only after it has synced
+/// everything that was handed out before them. A member's vote for itself and a leader's copy of its own entries count only from
+/// <see cref="Appended"/> on. Otherwise a member could crash and vote again in the same term, which allows two leaders, or an
+/// entry could be committed although no majority has it on disk.
+/// </para>
+/// <para>
+/// All other messages leave at once. In particular, a leader sends entries while it is still writing them (Ongaro's thesis
+/// §10.2.1). That is safe because its term was durable before it asked for votes: after a crash it can lead only a later term, so
+/// it never creates two different entries with the same index and term.
+/// </para>
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class RaftNode
 {
@@ -103,7 +118,8 @@ public sealed partial class RaftNode
     private bool IsLeaving => _ownRemoval > _log.Applied;
 
     /// <summary>
-    /// Whether this is a leader with an unapplied configuration change. It would replace another one by an empty entry.
+    /// Whether this member is the leader and its log may have a configuration change that is not applied yet. If a further change
+    /// were proposed now, the core would replace it by an empty entry.
     /// </summary>
     public bool IsChangingConfiguration => Role == RaftRole.Leader && _pendingConfIndex > _log.Applied;
 
@@ -150,9 +166,10 @@ public sealed partial class RaftNode
     public void TransferLeadership(ulong target) => StepLocal(new Message { Type = MessageType.TransferLeader, From = target });
 
     /// <summary>
-    /// Chooses a successor among the fit voters, and begins the transfer. Writes wait meanwhile, so it is a current one,
-    /// with the best <see cref="Rank"/>; after a failed transfer, the others get their turn. Returns 0 if there is none, or this
-    /// member does not lead.
+    /// Chooses a successor among the voters for which <paramref name="isFit"/> is true, and begins to transfer leadership to it.
+    /// Writes wait until the successor has caught up, so voters that are replicating normally come first. Among them, it prefers
+    /// the one that this leader has tried least often, so that a failed transfer is not repeated, and then the one with the best
+    /// <see cref="Rank"/>. Returns the successor's id; 0 if no voter is fit, or if this member is not the leader.
     /// </summary>
     internal ulong HandOver(Func<ulong, bool> isFit)
     {
@@ -346,8 +363,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// What the core does when this member's disk acknowledges an append: it handles the responses if the term is still the same,
-    /// and records that the commit index is durable.
+    /// What the core remembers about an append until the host acknowledges it. It then counts the responses, which are this
+    /// member's votes for itself, if the term is still the same, and records that the commit index is durable.
     /// </summary>
     private sealed record SelfResponses(ulong Term, ulong Commit, long SinceTick, IReadOnlyList<Message> Responses);
 

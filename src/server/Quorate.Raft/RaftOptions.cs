@@ -58,7 +58,8 @@ public sealed record RaftOptions
     /// <summary>
     /// Makes a leader transfer its leadership to the most up-to-date voter if its disk has not acknowledged an append for one
     /// election timeout, while a majority has much faster disks. The other members cannot detect the stalled disk, because the
-    /// leader still sends heartbeats. It also makes a follower tell its leader when it is idle, which reveals lost entries.
+    /// leader still sends heartbeats. The option also makes a follower tell its leader when it has nothing to write or apply,
+    /// from which the leader can see that its entries do not arrive.
     /// </summary>
     public bool HandsOverWhenStalled { get; init; }
 

@@ -224,6 +224,17 @@ public sealed record MemberOptions
     public bool HasThreads { get; init; } = true;
 
     /// <summary>
+    /// Whether the member also asserts the invariants that are not checked in production. That is so whenever a simulator or a
+    /// test runs it step by step.
+    /// </summary>
+    /// <remarks>
+    /// A failed assertion stops the member, and all members apply the same requests. So a real member asserts only the order of
+    /// its own writes and steps, which no client, peer or old data directory can influence, and whose violation would lose data.
+    /// Every other assertion must depend on this property.
+    /// </remarks>
+    internal bool ChecksAllInvariants => !HasThreads;
+
+    /// <summary>
     /// Returns the parts of a request whose permissions count when it is applied; null for all parts. With it, the simulator
     /// makes a member follow the rules of older patches of etcd.
     /// </summary>

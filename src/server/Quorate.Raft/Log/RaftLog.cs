@@ -8,6 +8,12 @@ namespace Quorate.Raft;
 /// are durable, committed and applied. The disk acknowledges whole appends, not single entries: an acknowledgement of entries
 /// that were overwritten in the meantime must not make their replacements look durable (spec 08 §8.9).
 /// </summary>
+/// <remarks>
+/// An entry is handed out for applying only when it is both committed and durable on this member. The first condition means that
+/// no leader can overwrite it. The second means that the host's stored state is never ahead of its log after a crash. Entries are
+/// replaced only above <see cref="Committed"/>, and dropped only up to <see cref="Applied"/> or in favour of a snapshot that
+/// covers them.
+/// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RaftLog
 {

@@ -53,10 +53,14 @@ public sealed class Progress(Inflights inflights, ulong next)
     /// <summary>How often this leader has chosen the member as its successor.</summary>
     internal int Handovers { get; set; }
 
-    /// <summary>Null unless the member waits for entries that do not arrive.</summary>
+    /// <summary>
+    /// The period in which the member has been idle although it lacks entries that were sent to it; null if it is not idle.
+    /// </summary>
     internal IdlePeriod? Idle { get; set; }
 
-    /// <summary>How many ticks the member has recently needed to acknowledge entries, or has been needing so far.</summary>
+    /// <summary>
+    /// The member's delay in acknowledging entries, in ticks: the longer of its last completed wait and the current one.
+    /// </summary>
     internal int Latency => Math.Max(_waitingTicks, _lastWait);
 
     /// <summary>Measures <see cref="Latency"/>. The leader calls this at each tick, with the end of its log.</summary>
@@ -64,7 +68,8 @@ public sealed class Progress(Inflights inflights, ulong next)
     {
         if (Match != _matchAtTick)
         {
-            // One sync is acknowledged in many messages, which may arrive on both sides of a tick. So it counts once more.
+            // One sync is acknowledged in many messages, which may arrive on both sides of a tick. If Match also advanced at the
+            // previous tick, the wait of zero ticks would make the disk look fast, so the last measurement is only halved.
             _lastWait = _hasJustAdvanced ? _lastWait / 2 : _waitingTicks;
             _waitingTicks = 0;
         }

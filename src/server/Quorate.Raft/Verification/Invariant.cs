@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Raft.Verification;
 
 /// <summary>
-/// Assertions that stay enabled in release builds: a core that continued after a violated invariant could spread wrong data to
-/// other members.
+/// Assertions of the core and of the member that runs it. They stay enabled in release builds, because a member that continued
+/// after a violated invariant could spread wrong data to other members.
 /// </summary>
 internal static class Invariant
 {

@@ -3,8 +3,8 @@ using System.ComponentModel;
 namespace Quorate.Raft;
 
 /// <summary>
-/// Data was lost, or the host called the core in a wrong way. The member must stop: continuing could damage other members
-/// (spec 08 §17).
+/// Data was lost, the host called the core in a wrong way, or another invariant of the member is violated. The member must stop:
+/// continuing could damage other members (spec 08 §17).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class RaftFatalException(string message) : Exception(message)

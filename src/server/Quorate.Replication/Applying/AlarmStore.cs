@@ -15,8 +15,8 @@ internal sealed class AlarmStore
     public const string AutomaticUser = "quorate-member";
 
     /// <summary>
-    /// The member id in the NOSPACE alarm for a full memory: "memory" in ASCII. All members have the same data, so this alarm
-    /// belongs to none, and any can end it.
+    /// The pseudo member id of the NOSPACE alarm that is raised when the data fills a member's memory: "memory" in ASCII. All
+    /// members hold the same data, so this alarm belongs to no particular member, and any member can disarm it.
     /// </summary>
     public const ulong MemoryId = 0x6d656d6f7279;
 
@@ -39,12 +39,15 @@ internal sealed class AlarmStore
     /// <summary>Whether a NOSPACE alarm is raised. Requests that need space are then refused.</summary>
     public bool HasNoSpace { get; private set; }
 
-    /// <summary>Whether one of them has the <see cref="MemoryId"/>.</summary>
+    /// <summary>Whether the NOSPACE alarm for a full memory is raised, which has the <see cref="MemoryId"/>.</summary>
     public bool HasNoMemory { get; private set; }
 
     public bool HasCorrupt { get; private set; }
 
-    /// <summary>Whether this member has raised the NOSPACE alarm with its id, and nobody else has.</summary>
+    /// <summary>
+    /// Whether the NOSPACE alarm with this member's id was raised by the member itself, and not also by an operator. Only then
+    /// may the member disarm it by itself.
+    /// </summary>
     public bool IsAutomatic => _isAutomatic;
 
     public static bool IsOfMemory(AlarmMember alarm) => alarm is { MemberID: MemoryId, Alarm: AlarmType.Nospace };

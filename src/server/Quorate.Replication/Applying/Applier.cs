@@ -11,6 +11,7 @@ using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;
 
@@ -18,6 +19,18 @@ namespace Quorate.Replication.Applying;
 /// Applies committed entries in order. It is the only writer of the replicated state. The same database commit contains the
 /// effects of an entry and its index (spec 05 §5.1), so that no restart applies an entry twice.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Every entry takes effect exactly once. The applier checks that it gets the entries without a gap, and it closes a batch of
+/// changes only between two entries. So each database commit holds the effects of exactly the entries up to its consistent index.
+/// After a crash, the log supplies the entries after that index again, and entries up to it are skipped. A skipped or repeated
+/// entry would make this member's revisions differ from those of the others for ever.
+/// </para>
+/// <para>
+/// Callers get their responses before the database is committed. That loses nothing, because the entry is durable in the log, and
+/// applying it again gives the same result. Waiting reads are released only after the effects of their index are visible.
+/// </para>
+/// </remarks>
 internal sealed class Applier : Worker
 {
     /// <summary>From this cluster version on, no member proposes entries of the v2 API.</summary>
@@ -45,6 +58,7 @@ internal sealed class Applier : Worker
     private readonly MemberLog _log;
     private readonly TimeProvider _time;
     private readonly long _quota;
+    private readonly bool _checksAllInvariants;
     private readonly ApplyObserver _observer;
     private ulong _applied;
     private long _newestProposal;
@@ -77,6 +91,7 @@ internal sealed class Applier : Worker
         _log = local.Log;
         _time = local.Options.Time;
         _quota = Quota.Of(local.Options.QuotaBackendBytes);
+        _checksAllInvariants = local.Options.ChecksAllInvariants;
         _observer = new ApplyObserver(local.Options.Metrics, local.Options);
         _applied = start.Applied;
         _state.AppliedTerm = start.AppliedTerm;
@@ -91,7 +106,10 @@ internal sealed class Applier : Worker
     /// </summary>
     public bool IsApplying => _isApplying;
 
-    /// <summary>Counts the applied requests of this member, also those whose callers have left. Any thread may read it.</summary>
+    /// <summary>
+    /// The number of applied requests that this member has proposed, including those whose callers no longer wait. Any thread may
+    /// read it.
+    /// </summary>
     public long OwnEntries => Volatile.Read(ref _ownEntries);
 
     private Inbox Inbox { get; }
@@ -231,13 +249,15 @@ internal sealed class Applier : Worker
                 continue;
             }
 
+            Require(entry.Index == _applied + 1, $"entry {entry.Index} would be applied after {_applied}");
             mattersToCore |= Apply(entry);
             _applied = entry.Index;
             bytes += entry.Data.Length;
             cost += EntryCost.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
 
-            // The size of the entries does not bound that of their effects: a put can keep a large value.
+            // Check after every entry, because small entries can fill a batch: a put with ignore_value writes a large stored
+            // value again.
             if (_batches.IsFull)
             {
                 _batches.FreezeIfDue();
@@ -294,6 +314,8 @@ internal sealed class Applier : Worker
         }
 
         PendingProposal? proposal = id == 0 ? null : _table.RemoveMatching(id, entry.Data.Span);
+        Require(!_checksAllInvariants || proposal is null || proposal.MayHaveTerm(entry.Term),
+            $"entry {entry.Index} of term {entry.Term} has a proposal that was restricted to another term");
         _ownEntries += RequestIds.MayBeOf(_memberId, id) ? 1 : 0;
         long committed = _commitTimes.Take(entry.Index);
         proposal?.Call?.Reached(WritePhase.Committed, committed);
@@ -368,7 +390,8 @@ internal sealed class Applier : Worker
             ForgetOldEntries(entry.Index);
         }
 
-        // A physical compaction also waits if an earlier one has already compacted its revision (spec 02 §6).
+        // A compaction with the flag "physical" is answered only when the old revisions are removed from the database. That also
+        // holds if it fails because an earlier request has already compacted its revision (spec 02 §6).
         if (proposal is not null && request.Compaction is { Physical: true }
             && error is null or EtcdException { Kind: EtcdErrorKind.Compacted })
         {
@@ -389,7 +412,10 @@ internal sealed class Applier : Worker
         _batches.Capture(_ => Inbox.Call(node => node.LogEntries.Compact(Math.Min(through, node.LogEntries.Applied))));
     }
 
-    /// <summary>The write stays applied: only its caller gets an error, and the alarm is raised (spec 03 §5.2).</summary>
+    /// <summary>
+    /// Returns an error if an applied request has exceeded the quota, and has the NOSPACE alarm raised. As in etcd, the write
+    /// stays applied although its caller gets the error (spec 03 §5.2).
+    /// </summary>
     private EtcdException? CheckQuota(InternalRaftRequest request)
     {
         if (_quota == long.MaxValue)

@@ -2,6 +2,7 @@ using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;
 
@@ -9,22 +10,36 @@ namespace Quorate.Replication.Applying;
 /// Decides when the applier closes its batch of changes and gives it to the committer: when it is large or old, or when somebody
 /// needs the committed state. It belongs to the applier's thread.
 /// </summary>
+/// <remarks>
+/// A snapshot lets the log before it be deleted, so it must never name an index that the database on disk has not reached.
+/// <see cref="TryCapture"/> therefore describes the state and freezes the batch in one step, with no entry applied in between.
+/// The committer runs the waiting actions after that batch is durable, and before it commits another one.
+/// </remarks>
 /// <param name="describe">Returns the state at the last applied entry.</param>
 internal sealed class Batches(MemberContext local, Backend backend, DatabaseCommitter committer, Func<CapturedState> describe)
 {
     /// <summary>The size of rows at which a batch is committed.</summary>
     private const int BatchBytes = 4 << 20;
 
-    /// <summary>The last uncommitted batches are kept for callers who write little, and for other members.</summary>
+    /// <summary>
+    /// Callers that write much are held back this many batches before the applier would have to wait for the disk. The remaining
+    /// room is for callers that write little, and for the entries of other members.
+    /// </summary>
     private const int SpareBatches = 2;
 
-    /// <summary>In bytes. Below it, the two syncs and the copied branches of a commit cost more than its rows.</summary>
+    /// <summary>
+    /// A batch below this many bytes is small, and is committed later than usual. The fixed cost of a commit, two syncs and the
+    /// copied branch pages, would exceed the cost of its rows.
+    /// </summary>
     private const int SmallBatchBytes = 512 << 10;
 
     /// <summary>The longest time between two commits of small batches.</summary>
     private static readonly TimeSpan s_smallBatchInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>A pause in the writes that ends a small batch, so that a script which then looks at the file finds all.</summary>
+    /// <summary>
+    /// A small batch is committed when no write has arrived for this long, so that a script which writes and then inspects the
+    /// database file finds all its writes there.
+    /// </summary>
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(150);
 
     private readonly long _quota = Quota.Of(local.Options.QuotaBackendBytes);
@@ -45,12 +60,18 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     /// <summary>The time until the current batch is old enough, negative if it is overdue; null if none can be closed.</summary>
     public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle ? TimeLeft() : null;
 
-    /// <summary>The quota and the disk's reserve count only what is committed, so nothing waits when either is near.</summary>
+    /// <summary>
+    /// Whether the current batch is small enough to be committed later than usual. It is never delayed near the quota or on a
+    /// nearly full disk, because the checks of both count only committed data.
+    /// </summary>
     private bool MayWaitLonger => !_options.HasBatchInterval
         && backend.Pending is { MemorySize: < SmallBatchBytes, HasMetadata: false }
         && !local.Disk.IsLow && backend.QuotaSize < _quota - BatchBytes;
 
-    /// <summary>The number of uncommitted batches at which the applier waits. The disk's reserve must hold them.</summary>
+    /// <summary>
+    /// How many batches' worth of uncommitted changes make the applier wait for the disk. The number is lower on a nearly full
+    /// disk, because the reserved space must be able to hold them.
+    /// </summary>
     private int ManyBatches => local.Disk.IsLow ? 4 : 10;
 
     /// <summary>Like <see cref="Applier.Capture"/>, on the applier's thread.</summary>
@@ -77,7 +98,10 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
         }
     }
 
-    /// <summary>Lets callers who write much wait before the applier has to, so that the others need not.</summary>
+    /// <summary>
+    /// Publishes and returns how many bytes the member loop may still propose for callers that write much. It reaches 0 before
+    /// the applier itself has to wait for the disk, which would delay all callers.
+    /// </summary>
     public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
         ? 0
         : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
@@ -99,6 +123,8 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
 
         Action<CapturedState>[] uses = [.. _captures];
         CapturedState captured = describe();
+        Require(!_options.ChecksAllInvariants || backend.ConsistentIndex >= captured.Index,
+            $"a snapshot at index {captured.Index} would have a database at index {backend.ConsistentIndex}");
         if (TryFreeze([.. uses.Select(use => (Action)(() => use(captured)))]))
         {
             _captures.Clear();
@@ -121,7 +147,10 @@ internal sealed class Batches(MemberContext local, Backend backend, DatabaseComm
     private bool HasBatches(long count) =>
         backend.PendingOperations >= count * _options.BackendBatchLimit || backend.PendingBytes >= count * BatchBytes;
 
-    /// <summary>Whether the current batch takes more than a share of the memory that it and the previous one have.</summary>
+    /// <summary>
+    /// Whether the current batch takes more than a share of the memory that is planned for batches. That memory also has to hold
+    /// the previous batch while it is being committed.
+    /// </summary>
     private bool Exceeds(double share) => backend.Pending.CommitSize is > SmallBatchBytes and long size
         && size > share * _options.Heap.LimitOf(HeapPart.Batches);
 

@@ -5,7 +5,10 @@ using Quorate.Server.Operations;
 
 namespace Quorate.Replication.Applying;
 
-/// <summary>The applier's part of a compaction: the changes in memory, in short steps. The committer does the reading.</summary>
+/// <summary>
+/// Runs the applier's part of a compaction, which removes old revisions from the state in memory, in short steps between entries.
+/// The committer's part is to read the database and find the obsolete rows.
+/// </summary>
 internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Batches batches)
 {
     /// <summary>The number of keys whose old revisions one step removes. Writes wait for it, some 0.2 ms.</summary>
@@ -75,7 +78,8 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
         long rows = _keyspace.CompactedRows - _rowsBefore;
         uint hash = _keyspace.CompactionHashes.LastOrDefault().Hash;
 
-        // Commit at once: the line should have the new sizes, and a defragmentation may be waiting.
+        // Commit at once, so that the log line shows the sizes after the compaction, and because a defragmentation may be waiting
+        // for this commit.
         AfterCommit(() => local.Log.Info("finished scheduled compaction", ("compact-revision", revision), ("took", took),
             ("number-of-keys-compacted", rows), ("hash", hash), ("current-db-size-bytes", _backend.Size),
             ("current-db-size", ByteSize.Format(_backend.Size)), ("current-db-size-in-use-bytes", _backend.SizeInUse),

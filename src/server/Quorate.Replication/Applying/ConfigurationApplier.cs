@@ -31,7 +31,8 @@ internal sealed class ConfigurationApplier(MemberContext local, ReplicatedState 
         EtcdException? error = hasEffects ? TryStore(change, entry.Index) : null;
         if (error is not null)
         {
-            // Still report it to the core, without a member: the core accepts no other change until this one is done.
+            // The change is refused, but the core must still learn that it is done, or it would accept no further change. The
+            // member id 0 makes it a change without effect.
             change = change with { NodeId = 0 };
         }
 

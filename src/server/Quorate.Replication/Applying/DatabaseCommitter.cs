@@ -129,7 +129,10 @@ internal sealed class DatabaseCommitter : Worker
         }
     }
 
-    /// <summary>A commit copies the pages from which a compaction removes rows, so a full disk needs small commits.</summary>
+    /// <summary>
+    /// Whether the compaction may scan more rows now. A commit needs free space for copies of all pages from which rows were
+    /// removed. So on a nearly full disk, the scan pauses until the removals so far are committed.
+    /// </summary>
     private bool MayScan => _keyspace.CanScanCompacted
         && (_scansSinceCommit * 4L * BackgroundPace.BytesPerStep <= (_options.Disk?.Spare ?? long.MaxValue)
             || (_backend.PendingOperations == 0 && !_keyspace.CanRemoveCompacted));
@@ -145,7 +148,8 @@ internal sealed class DatabaseCommitter : Worker
     {
         CommitRequested();
 
-        // Deleting gigabytes at once stalls a disk, so a log that grows fast is purged after each of its files.
+        // Deleting gigabytes at once stalls a disk. So old files are purged not only at the interval, but also whenever the
+        // write-ahead log has grown by one segment.
         double logged = _options.Metrics.WalBytes.Value;
         if (!_hasPurged || _options.Time.GetElapsedTime(_lastPurge) >= s_purgeInterval
             || logged - _loggedAtPurge >= WriteAheadLog.SegmentSize)
@@ -174,7 +178,8 @@ internal sealed class DatabaseCommitter : Worker
         Shrink();
         if (MayScan && _compactionSteps.TryBegin())
         {
-            // A step with few large rows gets only its share of the pause for a whole batch.
+            // The configured pause is meant for a full batch of rows. A step that has scanned fewer, because they were large,
+            // pauses for a proportionally shorter time.
             double batches = _keyspace.ScanCompacted(_options.CompactionBatchLimit) / (double)_options.CompactionBatchLimit;
             TimeSpan step = _compactionSteps.End(Math.Min(batches, 1) * _options.CompactionSleepInterval);
             _scansSinceCommit++;
@@ -207,7 +212,7 @@ internal sealed class DatabaseCommitter : Worker
         {
             if (!_backend.ContinueStoringIndex())
             {
-                // The applier adds its id to the next commit.
+                // The stored index is complete. Wake the applier, which records the id of that index in the next commit.
                 Applier?.Wake();
                 _hasFailed = false;
             }
@@ -224,7 +229,10 @@ internal sealed class DatabaseCommitter : Worker
         }
     }
 
-    /// <summary>Runs one short step, so that the next commit hardly has to wait.</summary>
+    /// <summary>
+    /// Runs one step of a requested defragmentation, or of shrinking the file in the background. The step is short, so that the
+    /// next commit hardly has to wait.
+    /// </summary>
     private void Shrink()
     {
         if (Volatile.Read(ref _defragmentation) is not null)

@@ -5,8 +5,9 @@ using Quorate.Protocol;
 namespace Quorate.Replication.Applying;
 
 /// <summary>
-/// Limits the values that the puts of a transaction keep with ignore_value. Every member writes them again, and holds all of them
-/// in memory until the entry is applied and committed. So a tiny request could end every member, and again at each start.
+/// Limits the total size of the stored values that the puts of a transaction keep with ignore_value. Every member writes these
+/// values again, and holds all of them in memory until the entry is applied and committed. Without the limit, a tiny request
+/// could make every member run out of memory, and again at each restart, when the entry is replayed.
 /// </summary>
 internal static class KeptValueLimit
 {

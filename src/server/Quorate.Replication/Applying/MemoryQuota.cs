@@ -19,7 +19,10 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
 
     public const string Advice = $"Keys, revisions, leases and users fill the memory of a member. {Remedy}";
 
-    /// <summary>In bytes: enough for the most limits that a cluster can have, with prefixes of 150 bytes.</summary>
+    /// <summary>
+    /// The memory, in bytes, that the roles which store limits may take even when memory is full. It suffices for the maximum
+    /// number of limits, with key prefixes of 150 bytes.
+    /// </summary>
     private const long RoomForLimits = 2 << 20;
 
     public bool Refuses(InternalRaftRequest request) =>
@@ -31,7 +34,11 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
 
-    /// <summary>An operator must be able to stop the tenant that has filled the memory, and to pause the spares.</summary>
+    /// <summary>
+    /// Whether a new role only stores a tenant's limit or a pause of the spares, and fits into <see cref="RoomForLimits"/>. Such
+    /// roles are accepted when memory is full, because an operator must still be able to limit the tenant that has filled it, and
+    /// to pause automatic replacements.
+    /// </summary>
     private bool IsLimitThatFits(string role) => IsLimit(role) && auth.View.Roles.Where(each => IsLimit(each.Key))
         .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthSize.Of) <= RoomForLimits;
 }

@@ -39,8 +39,9 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     }
 
     /// <summary>
-    /// Claims disk space for the tombstones of a checked request, until the result is disposed. A member that cannot store them
-    /// cannot reach the compaction that would free space, so they are refused unless they fit on a quorum.
+    /// Reserves disk space for the tombstones that a request will write, until the result is disposed. Returns null if no
+    /// reservation is needed. A deletion is refused unless its tombstones fit on the disks of a quorum: a member that cannot
+    /// store them is stuck at that entry, and never reaches the later compaction that would free space.
     /// </summary>
     public async ValueTask<IDisposable?> ClaimSpaceAsync(InternalRaftRequest request)
     {
@@ -57,7 +58,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             _ => keys.TombstoneSize(request.DeleteRange),
         };
 
-        // After an alarm, the disks of others may be fuller than this one.
+        // Under a NOSPACE alarm, the disks of other members may be fuller than this one, so local space is not enough: ask them.
         bool isCompacted = keys.CommittedCompaction == keys.Revision;
         return (stores.Alarms.HasNoSpace && size > 0 ? null : local.Disk.TryClaim(size, isCompacted))
             ?? local.Disk.TryClaim(size, isCompacted, await SpareOfQuorumAsync().ConfigureAwait(false))
@@ -73,7 +74,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         request is not { DeleteRange: null, Txn: null, LeaseRevoke: null }
         && (options.Disk?.IsTight == true || (alarms.Count > 0 && !alarms.All(AlarmStore.IsOfMemory)));
 
-    /// <summary>Deletions share one question for a moment, because thousands of leases can expire at once.</summary>
+    /// <summary>
+    /// Asks the voters how much disk space a quorum of them has. The answer is reused for a short time, because thousands of
+    /// leases can expire at once, and each revocation needs it.
+    /// </summary>
     private Task<long> SpareOfQuorumAsync()
     {
         TimeProvider time = local.Options.Time;
@@ -91,8 +95,9 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     private IReadOnlyList<byte[]> KeysOf(long lease) => stores.Leases.Find(lease)?.Keys ?? [];
 
     /// <summary>
-    /// Up to 3.6, only the proposer checks the revisions of ranges; and before some patch releases, puts in nested transactions
-    /// are applied even if the quota is exceeded.
+    /// Whether a transaction must be checked before it is proposed: because a limit applies to it, or because members before 3.7
+    /// could apply it differently. Up to 3.6, only the proposing member checks the revisions of ranges, and older patch releases
+    /// apply puts in nested transactions even if the quota is exceeded.
     /// </summary>
     private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasLimits(txn) || (HasOldMembers(cluster)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
@@ -126,8 +131,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             && (Any(txn, operation => operation.RequestRange is { Revision: not 0 }) || DependsOnLeasedKeys(request))));
 
     /// <summary>
-    /// Only some patch releases check the other keys of a put's lease. Outdated users and roles do not matter here, because all
-    /// releases refuse an entry with an old auth revision or without a user.
+    /// Whether the outcome of a transaction may depend on which keys are attached to a lease. For a put with a lease, only some
+    /// patch releases of etcd check the user's permission for the other keys of that lease, so the check needs the latest state.
+    /// Outdated users and roles need no such care, because all releases refuse an entry with an old auth revision or without a
+    /// user.
     /// </summary>
     private bool DependsOnLeasedKeys(InternalRaftRequest request) =>
         stores.Auth.IsRestricted(request.Header?.Username)
@@ -137,7 +144,8 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     {
         try
         {
-            // The permissions come first, because the outcome of a limit tells something about the keys.
+            // Check the permissions before the limits. Otherwise the error of a limit would tell a user something about keys that
+            // the user may not read.
             bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
             if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, stores.Alarms.All, request))
             {
@@ -173,11 +181,12 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     }
 
     /// <summary>
-    /// Go members stop for good at a put with ignore_value or ignore_lease whose key the same transaction has deleted. Only a
-    /// range without an end gets past the check for duplicate keys (spec 02 §5.3).
+    /// Refuses a put with ignore_value or ignore_lease whose key the same transaction may have deleted before. Members that run
+    /// Go etcd crash on such an entry, and again at every restart. Only deletions of all keys from some key on need checking
+    /// here, because the check for duplicate keys refuses any other overlap (spec 02 §5.3).
     /// </summary>
     /// <param name="deletedFrom">The lowest key from which earlier operations may have deleted all keys; null for none.</param>
-    /// <returns>The same after the transaction, whichever branch it takes.</returns>
+    /// <returns>The value of <paramref name="deletedFrom"/> after the transaction, whichever branch it takes.</returns>
     private static ByteString? CheckPutsAfterDeletes(TxnRequest txn, ByteString? deletedFrom) =>
         Lower(CheckPutsAfterDeletes(txn.Success, deletedFrom), CheckPutsAfterDeletes(txn.Failure, deletedFrom));
 

@@ -84,8 +84,9 @@ internal sealed class ReplicatedState
     }
 
     /// <summary>
-    /// Returns the bytes that the file can have besides its data without raising NOSPACE. It may grow to twice the quota. Some
-    /// space is always granted, because a database that is full already must be copied too.
+    /// Returns how many bytes the database file may hold besides its live data without causing a NOSPACE alarm. Slow readers use
+    /// that space, because they keep old pages from being reused. The file may grow to twice the quota, as far as the disk
+    /// allows. A minimum is always granted, because it must be possible to copy a database even if the disk is full.
     /// </summary>
     private static long SpaceOf(Backend backend, MemberOptions options)
     {

@@ -30,7 +30,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     /// <see cref="AuthException"/> if the request is refused.
     /// </summary>
     /// <param name="isLocal">
-    /// Whether a caller on this member waits for the response. If not, nothing is read for it.
+    /// Whether a caller on this member waits for the response. If not, the reads that only serve the response are skipped.
     /// </param>
     public object? Apply(InternalRaftRequest request, bool isLocal)
     {

@@ -38,7 +38,10 @@ internal static class RequestText
     public static string WithoutPrefix(string message) =>
         message.StartsWith("etcdserver: mvcc: ", StringComparison.Ordinal) ? message["etcdserver: ".Length..] : message;
 
-    /// <summary>Leaves out the end of a long list. Each member logs a slow request, which takes many times its text.</summary>
+    /// <summary>
+    /// Joins the parts with spaces, and leaves out the end of a long list. Every member logs a slow request, and formatting all
+    /// of a large one would take many times its size in memory.
+    /// </summary>
     private static string Join(IEnumerable<string> parts)
     {
         var text = new StringBuilder();

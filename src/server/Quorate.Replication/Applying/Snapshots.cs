@@ -7,9 +7,17 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Applying;
 
 /// <summary>
-/// The newest snapshot of a member: decides when to save the next one, and installs those of the leader. It belongs to the
+/// Decides when this member saves its next snapshot, and installs the snapshots that the leader sends. It belongs to the
 /// applier's thread.
 /// </summary>
+/// <remarks>
+/// A restart begins at the newest snapshot that the write-ahead log records, so a database with at least that index must exist
+/// whenever the record does. For its own snapshot, a member first commits the database, then saves the snapshot file, and only
+/// then has the record written. For a received snapshot, the leader's database is first stored under a name of its own, then the
+/// record is written, and only then does that file replace the member's database. If a crash comes between the last two steps,
+/// the next start completes the replacement. In any other order, a crash could leave a gap between the database and the first
+/// entry of the log.
+/// </remarks>
 internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Bootstrapped start, Batches batches, V2KeysGuard v2)
 {
     private readonly MemberOptions _options = local.Options;

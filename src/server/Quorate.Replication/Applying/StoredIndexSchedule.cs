@@ -7,10 +7,13 @@ namespace Quorate.Replication.Applying;
 /// <summary>Decides when the key index is stored for the next start. It belongs to the applier's thread.</summary>
 internal sealed class StoredIndexSchedule(MemberOptions options, Backend backend, Keyspace keyspace, DatabaseCommitter committer)
 {
-    /// <summary>With this many times the usual number of bytes, storing the index is urgent.</summary>
+    /// <summary>
+    /// Storing the index is urgent once a start would have to read this many times <see cref="MemberOptions.StoredIndexBytes"/>
+    /// of rows.
+    /// </summary>
     private const int UrgentBytesFactor = 4;
 
-    /// <summary>If it is urgent, the usual interval is divided by this.</summary>
+    /// <summary>While storing the index is urgent, <see cref="MemberOptions.StoredIndexInterval"/> is divided by this.</summary>
     private const int UrgentIntervalDivisor = 30;
 
     private long? _lastStored;

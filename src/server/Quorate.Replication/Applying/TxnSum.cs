@@ -3,7 +3,10 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Applying;
 
-/// <summary>Adds up a measure over the parts of a transaction and its nested ones. Of two branches, the larger counts.</summary>
+/// <summary>
+/// Adds up a quantity, such as a size, over the comparisons and operations of a transaction, including nested transactions. Only
+/// one of two branches runs, so the one with the larger sum counts.
+/// </summary>
 internal static class TxnSum
 {
     /// <param name="ofOperation">Measures an operation that is not a transaction.</param>

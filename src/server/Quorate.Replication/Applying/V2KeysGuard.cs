@@ -28,8 +28,8 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
     }
 
     /// <summary>
-    /// A member that is still joining stops. One that serves continues, because otherwise a single write to a member of etcd
-    /// would stop all members of Quorate at once.
+    /// Reacts to v2 data that this member cannot store. A member that is still joining stops with an error. One that already
+    /// serves only logs the loss, because otherwise a single v2 write to a member of etcd would stop all Quorate members at once.
     /// </summary>
     private void StopOrReport(string place, ulong index)
     {

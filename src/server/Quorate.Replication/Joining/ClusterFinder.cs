@@ -10,12 +10,18 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transport)
 {
-    /// <summary>One look in this many waits for every endpoint in full, because one that has failed may only be slow.</summary>
+    /// <summary>
+    /// Every this many rounds of requests, all endpoints get the full timeout again, because one that has failed may only be
+    /// slow.
+    /// </summary>
     private const int PatientLooks = 16;
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>For an endpoint that has failed while others answered. A dead host must not slow down each step.</summary>
+    /// <summary>
+    /// The timeout for an endpoint that failed in the last round while others answered. It is short, so that a dead host does not
+    /// slow down every step of joining.
+    /// </summary>
     private static readonly TimeSpan s_shortTimeout = TimeSpan.FromMilliseconds(300);
 
     private HashSet<JoinEndpoint> _failed = [];
@@ -24,7 +30,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     private int _turn;
 
     /// <summary>Returns the answers of all members at the URLs, and why the other addresses gave none.</summary>
-    /// <param name="selects">Chooses the addresses. A member that is starting would wait in vain for its own.</param>
+    /// <param name="selects">
+    /// Returns whether an address is to be asked; null asks all. A member that is starting excludes its own address, where it
+    /// would wait in vain.
+    /// </param>
     public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
         CancellationToken cancellation, Func<JoinEndpoint, bool>? selects = null)
     {
@@ -38,7 +47,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     /// <summary>
-    /// Returns the answers of the members in the last listing. Those at the URLs of --join may be replaced while a member waits.
+    /// Asks the members of the last known member list, and returns the answers from the same cluster. This finds the cluster
+    /// again if all members at the URLs of --join were replaced while this member was waiting.
     /// </summary>
     /// <param name="asked">The URLs that have given no answer.</param>
     public async Task<List<MemberListing>> AskLastListedAsync(IEnumerable<string> asked, CancellationToken cancellation)
@@ -64,7 +74,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             };
         }
 
-        // ConfirmAsync compares the lineages of voters that list each other.
+        // If all members that answered list each other, their lineages need no check here, because ConfirmAsync compares them
+        // later.
         if (answers.TrueForAll(answer => answers.TrueForAll(each => each.Members.Any(member =>
             member.PeerUrls.SequenceEqual(answer.Sender?.PeerUrls ?? [])))))
         {
@@ -76,8 +87,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     /// <summary>
-    /// Reads the members with a quorum. Each time it asks another of the members that have answered, so that one which is cut off
-    /// blocks nothing.
+    /// Reads the member list with a linearizable request. Each call asks the next of the members that have answered, so that one
+    /// which is cut off from the quorum does not block joining.
     /// </summary>
     public async Task<MemberListing> ListAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
@@ -96,8 +107,9 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     /// <summary>
-    /// Checks at their peer ports that a majority of the voters agrees with a listing about one member, because etcd 3.4 answers
-    /// MemberList without a quorum. This also shows that they accept this member's peer certificate. Returns those that agree.
+    /// Asks the voters at their peer ports, and checks that a majority of them describes one member just as a listing does. The
+    /// listing alone may be outdated, because etcd 3.4 answers MemberList without a quorum. The check also shows that the voters
+    /// accept this member's peer certificate. Returns the voters that agree, with their answers.
     /// </summary>
     /// <param name="isConcerned">Selects the member, which may also be missing from the listing.</param>
     public async Task<List<(ClusterMember Voter, RemoteCluster Answer)>> ConfirmAsync(MemberListing listing,
@@ -165,8 +177,11 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         return EtcdVersion.ParseMinor(told.Cluster) is { Minor: > 0 } decided ? decided : EtcdVersion.ParseMinor(told.Server);
     }
 
-    /// <summary>Waits for a change of the members. If it fails, the next look at the cluster shows whether it was made.</summary>
-    /// <param name="waitsFor">The line for the log while the cluster refuses.</param>
+    /// <summary>
+    /// Awaits a request that changes the membership, and turns its failure into a <see cref="WaitException"/>. The change may
+    /// have been made all the same; the next step finds that out from the member list.
+    /// </summary>
+    /// <param name="waitsFor">The message that is logged while the cluster refuses the change.</param>
     public static async Task ChangeAsync(Task change, string waitsFor)
     {
         try

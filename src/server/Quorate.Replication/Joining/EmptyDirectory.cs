@@ -7,7 +7,10 @@ namespace Quorate.Replication.Joining;
 /// <summary>Watches the directory of a member without data, into which a disk may be mounted or a snapshot restored.</summary>
 internal sealed class EmptyDirectory
 {
-    /// <summary>The clock of a file server can be behind, so the files are also watched for a while.</summary>
+    /// <summary>
+    /// How long the files must stay unchanged before they count as complete. Their change times alone are not enough, because the
+    /// clock of a file server can be behind.
+    /// </summary>
     private static readonly TimeSpan s_quietTime = TimeSpan.FromSeconds(3);
 
     private readonly IFileSystem _files;
@@ -19,7 +22,10 @@ internal sealed class EmptyDirectory
     private readonly Lock _gate = new();
     private DateTimeOffset _start;
 
-    /// <summary>What an interrupted first start has left, such as an empty database.</summary>
+    /// <summary>
+    /// The files that were there when watching began, such as an empty database from an interrupted first start. They do not
+    /// count as data.
+    /// </summary>
     private volatile Entry[] _leftovers;
 
     /// <param name="getChangeTime">Returns when a file last changed. Null for a simulated disk, which keeps no times.</param>
@@ -31,10 +37,16 @@ internal sealed class EmptyDirectory
         _leftovers = List() ?? [];
     }
 
-    /// <summary>Any new file counts, and so does a directory that cannot be inspected. Any thread may read it.</summary>
+    /// <summary>
+    /// Whether the directory may now hold a member's data: it has a log or any new file, or it cannot be inspected. Any thread
+    /// may read it.
+    /// </summary>
     public bool HasData => List() is not { } entries || entries.Any(each => each.IsLog) || entries.Except(_leftovers).Any();
 
-    /// <summary>Whether the member may start from the files. If not, its next attempt must reuse this instance.</summary>
+    /// <summary>
+    /// Whether the files that have appeared are a complete data directory, from which the member may start. If they are not, the
+    /// next attempt to start must reuse this instance, which remembers when watching began.
+    /// </summary>
     public bool IsComplete { get; private set; }
 
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
@@ -45,7 +57,10 @@ internal sealed class EmptyDirectory
             : new(LocalFileSystem.Instance, dataDirectory, logDirectory, TimeProvider.System,
                 path => Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue);
 
-    /// <summary>Runs a check that the leftovers hold no data. It may touch them.</summary>
+    /// <summary>
+    /// If the directory has only the files that were there when watching began, runs a check that these hold no data. The check
+    /// may modify them, so their sizes and times are recorded again afterwards.
+    /// </summary>
     public void CheckLeftovers(Action check)
     {
         if (_leftovers.Length > 0 && !HasData)
@@ -65,8 +80,10 @@ internal sealed class EmptyDirectory
     }
 
     /// <summary>
-    /// Whether the start may be repeated. A member that votes with half of its log loses acknowledged writes, and a copy can
-    /// pause or fail. So only files that have not changed since this start count as complete, as after a mount or a rename.
+    /// Returns whether the start may be repeated, because the files that have appeared are either complete or gone again. A
+    /// member that votes with half of its log can lose acknowledged writes, and a copy into the directory may have paused or
+    /// failed. So files count as complete only if they were last changed before this start. That is true of a disk that was
+    /// mounted or a directory that was renamed, and never of a copy in progress.
     /// </summary>
     public async Task<bool> IsCompleteOrGoneAsync(CancellationToken cancellation)
     {
@@ -81,7 +98,10 @@ internal sealed class EmptyDirectory
         && !entries.Select(each => each.Path).Append(_logDirectory).Append(SnapshotDirectory)
             .Any(path => _getChangeTime?.Invoke(path) >= UpdateStart());
 
-    /// <summary>Returns the earliest time that the clock has ever implied for the start, because it may be set back.</summary>
+    /// <summary>
+    /// Returns the time at which watching began, by the system clock. If that clock is set back, the result moves back with it
+    /// and never forward again. Otherwise a file that is written afterwards could seem older than the start.
+    /// </summary>
     private DateTimeOffset UpdateStart()
     {
         lock (_gate)
@@ -97,7 +117,8 @@ internal sealed class EmptyDirectory
         UpdateStart();
         try
         {
-            // The log may share its directory with other files. A temporary name of rsync contains the final one.
+            // The log's directory may hold unrelated files, so select by name. The test is for ".wal" anywhere in the name, which
+            // also matches the temporary files that rsync uses while it copies the log.
             return ListNames(_dataDirectory).Contains(RestoredMember.UnfinishedDirectory) ? null
                 : [.. ListNames(_logDirectory).Where(name => name.Contains(".wal", StringComparison.Ordinal))
                     .Select(name => $"{_logDirectory}/{name}")
@@ -110,7 +131,10 @@ internal sealed class EmptyDirectory
         }
     }
 
-    /// <remarks>A test for existence would take a directory behind a missing permission for absent.</remarks>
+    /// <remarks>
+    /// It catches the exception instead of testing whether the directory exists. Such a test would report a directory that this
+    /// process may not access as absent, and so as empty.
+    /// </remarks>
     private IReadOnlyList<string> ListNames(string directory)
     {
         try

@@ -5,9 +5,23 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Gets an id for a member without data. Each step follows from the list of members, so a crash at any point is harmless. It
-/// takes only the id of a learner that has never started, or of such a voter in a cluster of two.
+/// Obtains a member id for a process that has no data, by adding it to the cluster as a learner. Each step is derived from the
+/// cluster's current member list, so a crash between any two steps is harmless.
 /// </summary>
+/// <remarks>
+/// <para>
+/// A process without data must never take an id whose votes or acknowledgements the cluster may have counted. It has forgotten
+/// them, so it could vote twice in a term, or help to elect a leader that lacks an acknowledged write. It therefore takes only
+/// the id of a learner that has never published its name. No quorum counts a learner, and <see cref="JoinCompletion"/> asks for
+/// the promotion only after the name is published. Any other id at this member's peer URL is removed, and a new one is added. The
+/// one exception is the second voter of a cluster of two; see <see cref="TryCompletePairAsync"/>.
+/// </para>
+/// <para>
+/// An outdated member list could show an id as unused, so a majority of the voters must confirm what the list says about it. And
+/// an id is taken or removed only if the cluster's calls for it arrive at this process, so that a misconfigured clone cannot
+/// evict a healthy member.
+/// </para>
+/// </remarks>
 internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJoinNetwork network, EmptyDirectory directory,
     MemberLog log)
 {
@@ -16,14 +30,20 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
     private static readonly Version s_oldest = new(3, 4);
 
-    /// <summary>A member whose disk seems too small tries anyway after this time.</summary>
+    /// <summary>
+    /// If the disk seems too small for the cluster's database, the member waits this long for free space, and then tries to join
+    /// anyway.
+    /// </summary>
     private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
 
     private readonly Preflight _preflight = new(settings, options, network);
     private readonly LearnerClaim _claim = new(options);
     private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
 
-    /// <summary>Whether this member has had an id beside its namesake, to which an operator must have agreed.</summary>
+    /// <summary>
+    /// Whether this process has removed its own former id. Another member with the same name is then no obstacle to joining
+    /// again: the cluster already listed both, so an operator must have agreed to that.
+    /// </summary>
     private bool _mayShareName;
     private long? _doubtedSince;
 
@@ -175,8 +195,10 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     }
 
     /// <summary>
-    /// After <c>member add</c>, a cluster of one has no quorum until the new voter runs. Its id is safe to take even if it has
-    /// voted: of two voters, the other one was part of every majority.
+    /// Takes the id of the second voter that an operator has added to a cluster of one with <c>member add</c>. Returns null in
+    /// any other situation. Such a cluster has no quorum until the new voter runs, so it could not add a learner. The id is safe
+    /// to take even if an earlier process has voted with it: a majority of two voters is both of them, so the other one remembers
+    /// every election and every committed entry.
     /// </summary>
     private async Task<MemberOptions?> TryCompletePairAsync(ClusterFinder finder, List<MemberListing> answers,
         CancellationToken cancellation)
@@ -221,7 +243,10 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
         return true;
     }
 
-    /// <summary>Makes all checks that precede a change, the disk last. Returns the options for a first start.</summary>
+    /// <summary>
+    /// Makes the checks that precede any change of the membership, and returns the options for a first start. The data directory
+    /// is checked last, because data may appear in it while the other checks wait for the network.
+    /// </summary>
     private async Task<MemberOptions> PrepareAsync(ClusterFinder finder, MemberListing listing,
         List<(ClusterMember Voter, RemoteCluster Answer)> voters, CancellationToken cancellation)
     {
@@ -252,7 +277,11 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
 
     private bool HasOwnUrl(ClusterMember member) => member.PeerUrls.Intersect(options.PeerUrls).Any();
 
-    /// <summary>Only an operator may replace a member of which just the name or just the URL is that of this one.</summary>
+    /// <summary>
+    /// Throws if the cluster has a member that matches this one only in part: it has the same name at other peer URLs, or one of
+    /// its peer URLs with another name or further URLs. That may be a mistake in the flags, so only an operator may replace such
+    /// a member.
+    /// </summary>
     private void CheckName(MemberListing listing, ClusterMember? own)
     {
         const string Clash = "the cluster has another member with this name or peer URL";
@@ -287,8 +316,9 @@ internal sealed class Enrolment(JoinSettings settings, MemberOptions options, IJ
     }
 
     /// <summary>
-    /// Checks that this process is the one at the peer URLs of a member: no running member answers there, and the cluster's calls
-    /// for that id arrive here. Silence alone would let a clone that is cut off from a healthy member remove it.
+    /// Checks that this process really is the one at the peer URLs of a listed member: no running member answers there, and the
+    /// cluster's calls for that id arrive here. The first test alone is not enough. A clone with the same flags that cannot reach
+    /// the healthy original would pass it, and would then remove the original from the cluster.
     /// </summary>
     private async Task CheckAddressAsync(ClusterFinder finder, ClusterMember own, CancellationToken cancellation)
     {

@@ -4,18 +4,26 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Replication.Joining;
 
 /// <summary>Whether a host can hold the data of a cluster.</summary>
-/// <param name="Obstacle">Why it would stop the writes of all members; empty if it would not.</param>
+/// <param name="Obstacle">
+/// The reason why this host, as a member, would raise an alarm that stops the writes of the whole cluster; empty if it would not.
+/// It must not join then.
+/// </param>
 /// <param name="Doubt">
-/// Why its copy may fail; empty if nothing says so. That harms nobody, and a disk that compresses holds more than it reports.
+/// The reason why copying the database to this host may fail; empty if there is none. This does not forbid joining, because a
+/// failed copy does not harm the cluster, and a disk that compresses holds more than it reports as free.
 /// </param>
 internal sealed record Fitness(string Obstacle = "", string Doubt = "")
 {
-    /// <summary>Above this share of a limit, an alarm does not end by itself.</summary>
+    /// <summary>
+    /// The share of a limit from which the data counts as nearly filling it. Above this share of the quota, a NOSPACE alarm does
+    /// not end by itself.
+    /// </summary>
     private const double FullShare = 0.9;
 
     /// <summary>
-    /// A limit is an obstacle only if the data nearly fills it, and it is lower than that of every voter. So a full cluster can
-    /// still replace its members. All sizes are in bytes. Voters that do not report theirs prove nothing.
+    /// Compares this host's quota, memory limit and free disk space with the data that the voters report. A limit is an obstacle
+    /// only if the data nearly fills it and it is also lower than the limit of every voter. So a cluster that is full can still
+    /// replace a member by an equal one. Voters that report no sizes are ignored. All sizes are in bytes.
     /// </summary>
     public static Fitness Of(long quota, long freeSpace, long dataLimit, IEnumerable<ContactListResponse?> voters)
     {
@@ -42,7 +50,10 @@ internal sealed record Fitness(string Obstacle = "", string Doubt = "")
             : $"its disk has {ByteSize.Format(freeSpace)} free for a database of {ByteSize.Format(database)}");
     }
 
-    /// <summary>Limits that follow from the disk or the memory differ a little even between hosts of one type.</summary>
+    /// <summary>
+    /// Whether the data nearly fills a limit that is lower than those of all voters. One percent is tolerated, because limits
+    /// that are derived from the disk or the memory differ a little even between hosts of the same type.
+    /// </summary>
     private static bool IsTooLow(long limit, long used, long lowestOfVoters) =>
         used >= FullShare * limit && limit < 0.99 * lowestOfVoters;
 }

@@ -8,9 +8,15 @@ using Quorate.Transport.NameResolution;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Decides whether a waiting member may found a cluster of one, which the others then join. The member must describe itself as
-/// founding before it asks. So of two founders that ask each other, at least one sees the other and gives up.
+/// Decides whether a member that waits without data may found a new cluster, with itself as the only member. The others then join
+/// it.
 /// </summary>
+/// <remarks>
+/// The members of one --join list must never found two clusters, because both would accept writes. So every member of the list
+/// must confirm that it is empty and is not founding; silence does not count, since a silent host may have data. The caller must
+/// mark this member as founding before it asks the others. If two members try at once, each has marked itself before it asks, so
+/// at least one sees the other's mark and gives up.
+/// </remarks>
 internal static class Founding
 {
     /// <summary>

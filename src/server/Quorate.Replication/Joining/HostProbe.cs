@@ -5,8 +5,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Finds out what runs at an endpoint of --join while this member starts. It also asks the peer port, because a client port tells
-/// nothing before its member has had a leader, nor without a login, which needs a quorum.
+/// Finds out which cluster runs at an endpoint of --join while this member starts. It asks the host's peer port as well as its
+/// client port. The client port does not answer until its member has had a leader, and may require a login, which needs a quorum.
 /// </summary>
 internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwork network, IPeerTransport transport)
 {
@@ -29,13 +29,17 @@ internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwo
                 var failed => throw failed.Error!,
             };
 
-        // Go etcd does not report whether it has a leader, and any member needs some seconds to notice that it has lost it.
+        // If another cluster seems to be serving, test that with a linearizable read. The host's own report is not enough: Go
+        // etcd does not report whether it has a leader, and any member needs some seconds to notice that it has lost its leader.
         return !host.Serves || new Kinship(own, host).IsSameCluster
             || await ListAsync(isLinearizable: true, s_readTimeout).ConfigureAwait(false) is { Error: null or JoinFlagException }
                 ? host : host with { HasLeader = false };
     }
 
-    /// <summary>Members have much the same flags, so another one's ports lie as far apart as those of this one.</summary>
+    /// <summary>
+    /// Guesses the peer URL of a host of which only the client URL is known. Members usually have similar flags, so it assumes
+    /// that the peer port is as far from the client port there as it is on this member.
+    /// </summary>
     private string[] GuessPeerUrls(JoinEndpoint endpoint)
     {
         if (JoinEndpoint.Parse(endpoint.Url) is not { } other || JoinEndpoint.Parse(own.PeerUrls[0]) is not { } peer
@@ -45,7 +49,8 @@ internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwo
             return [];
         }
 
-        // Its certificate covers the name if this member uses one too.
+        // If this member's peer URL has a host name, the other host's certificate probably covers its name too, so use that. But
+        // a single URL in --join may be a name for all members; then use the address.
         string host = peer.HostNameType == UriHostNameType.Dns && settings.Urls.Count > 1 ? other.Host
             : endpoint.Address ?? other.Host;
         return [$"{peer.Scheme}://{(host.Contains(':') && host[0] != '[' ? $"[{host}]" : host)}:{port}"];

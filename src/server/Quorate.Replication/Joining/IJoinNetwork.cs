@@ -18,7 +18,7 @@ internal interface IJoinNetwork
     /// <summary>Returns an endpoint for each address of a URL, and at least one.</summary>
     Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation);
 
-    /// <summary>False if the address of the endpoint is unknown.</summary>
+    /// <summary>Whether the endpoint's address belongs to another host than this one; false if its address is unknown.</summary>
     bool IsOnOtherHost(JoinEndpoint endpoint);
 
     /// <summary>Logs in again, and throws a <see cref="JoinFlagException"/> if the user may not change the members.</summary>
@@ -34,7 +34,9 @@ internal interface IJoinNetwork
 
     Task RemoveAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation);
 
-    /// <summary>A member that knows no spares refuses it with the code UNIMPLEMENTED.</summary>
+    /// <summary>
+    /// Offers this host to the cluster as a spare. A member that does not support spares refuses with the code UNIMPLEMENTED.
+    /// </summary>
     Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation);
 
     /// <summary>Returns <see cref="Joiner.Describe"/> of a member. Throws if that member was started with data.</summary>

@@ -4,8 +4,14 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
 
-/// <summary>Makes the cluster's record of a running member match its flags: first its peer URLs, then its vote.</summary>
-/// <param name="admitted">Completes when the member may keep running after a cold start, or has failed.</param>
+/// <summary>
+/// Makes the cluster's record of a running member match the member's flags. It first updates the peer URLs if they have changed,
+/// and then has a learner promoted to a voter.
+/// </summary>
+/// <param name="admitted">
+/// Completes when the checks after a cold start (see <see cref="RunGate.AdmitAsync"/>) have allowed the member to keep running,
+/// or have ended it.
+/// </param>
 internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
     Task admitted)
 {
@@ -15,8 +21,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, member.Options, network) : null;
 
     /// <summary>
-    /// Completes when nothing is left to do, or when the member ends. It does not watch after that: an operator may change the
-    /// peer URLs of a member before moving it.
+    /// Completes when the record matches the flags, or when the member ends. Later differences are not corrected, because an
+    /// operator may change a member's peer URLs in the cluster before moving the member there.
     /// </summary>
     public Task RunAsync() => _options.Supervisor.RunAsync("settling",
         () => new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
@@ -34,7 +40,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return true;
         }
 
-        // The local record can be old until the member has published itself.
+        // This member's own copy of the membership may be outdated until it has caught up and published its name.
         ClusterMember? own = member.Cluster.Members.GetValueOrDefault(member.Id);
         if (!isReady && own is not null && (member.Cluster.Members.Count == 1 || !HasMoved(own)))
         {
@@ -51,7 +57,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
         (MemberListing listing, List<MemberListing> answers) = await ListAsync().ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == member.Id) is not { } listed)
         {
-            // A member whose log ends before its own addition knows no peer that could tell it of its removal.
+            // The cluster no longer lists this member, so end it once a majority confirms that. It might never find out
+            // otherwise: if its log ends before the entry that added it, it knows no peer that could tell it of its removal.
             await _finder.ConfirmAsync(listing, each => each.Id == member.Id, member.Ending).ConfigureAwait(false);
             member.Retire(listing.Members);
             await member.Stopped.WaitAsync(member.Ending).ConfigureAwait(false);
@@ -64,7 +71,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return false;
         }
 
-        // A learner that has published itself is known to have run, so nobody takes its id again.
+        // Ask for the promotion only after this member has published its name. The cluster then knows that the id has been used,
+        // so no process that has lost its data can take the id of a voter.
         if (!listed.IsLearner || settings.StaysLearner || !member.IsReady)
         {
             throw CatchingUp();
@@ -87,7 +95,10 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
         ? "it knows no leader"
         : string.Join("; ", transport.Transfers.Prepend($"it has applied {member.AppliedIndex} entries")));
 
-    /// <summary>Also asks the members that this one knows, because those of --join may have left since.</summary>
+    /// <summary>
+    /// Reads the current member list. It asks the voters that this member knows as well as the URLs of --join, because the
+    /// members at those URLs may have left the cluster.
+    /// </summary>
     private async Task<(MemberListing, List<MemberListing>)> ListAsync()
     {
         IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
@@ -102,7 +113,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
                 string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)), "check --join", mayLackQuorum: true);
         }
 
-        // A restored or recovered copy of the cluster can have the same ids.
+        // Check the lineage of the member that answered, because a restored or recovered copy of the cluster can have the same
+        // cluster id and member ids.
         MemberListing listing = await _finder.ListAsync(answers, member.Ending).ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == listing.MemberId && each.Id != member.Id) is { } voter
             && await _finder.AskPeerAsync(voter, member.Ending).ConfigureAwait(false) is var answer
@@ -142,8 +154,9 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     }
 
     /// <summary>
-    /// A member whose URL does not work still looks healthy, because it calls the others. If all members stored such URLs, they
-    /// would have no quorum to correct them.
+    /// Returns why this member's new peer URLs may not work; null if they seem to. They are tested before the cluster stores
+    /// them, because a member with a broken URL still looks healthy as long as it can call the others. If all members stored such
+    /// URLs, the cluster would have no quorum with which to correct them.
     /// </summary>
     private async Task<string?> GetUrlErrorAsync(MemberListing listing, ClusterMember listed)
     {
@@ -154,13 +167,15 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return Preflight.Loopback;
         }
 
-        // A cluster of one can always correct its URL. Its host may resolve its own name differently than others do.
+        // For a cluster of one, check only the certificate. It can always correct its URL later, and a test call could fail
+        // wrongly, because a host may resolve its own name differently than other hosts do.
         if (listing.Members.Count == 1)
         {
             return settings.GetCertificateError?.Invoke();
         }
 
-        // A peer that requires certificates responds only if it resolves a name of the certificate to the caller's address.
+        // This member cannot call its own URL, so let a peer test the name. A peer that requires client certificates responds
+        // only if a name in the certificate resolves to the caller's address.
         if (settings.NeedsPeerToCheckName)
         {
             RemoteCluster?[] others = await Task.WhenAll(listing.Members.Where(each => each.Id != member.Id)

@@ -4,16 +4,22 @@ namespace Quorate.Replication.Joining;
 /// <param name="Urls">Client URLs of the cluster, in ordinal order.</param>
 internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 {
-    /// <summary>Whether the member cannot call its own peer URL, because only other hosts resolve it to its address.</summary>
+    /// <summary>
+    /// Whether the host name in this member's peer URL resolves to its address only on other hosts. The member then cannot test
+    /// that URL by calling it, and relies on a peer's check of the name.
+    /// </summary>
     public bool NeedsPeerToCheckName { get; init; }
 
-    /// <summary>Whether the member does not have itself promoted.</summary>
+    /// <summary>Whether the member stays a learner, and does not ask for its promotion (--join-as-learner).</summary>
     public bool StaysLearner { get; init; }
 
-    /// <summary>The number of voters at which the member waits as a spare; 0 if it always joins.</summary>
+    /// <summary>
+    /// The value of --voters: if the cluster already has this many voters, the member waits as a spare instead of joining. With
+    /// 0, it always joins.
+    /// </summary>
     public int Voters { get; init; }
 
-    /// <summary>The silence after which a spare replaces a voter; zero for never.</summary>
+    /// <summary>How long a voter must have been unreachable before a spare replaces it; zero if spares never do.</summary>
     public TimeSpan ReplaceDeadAfter { get; init; }
 
     /// <summary>Whether the member behaves like the version of its cluster, because --compat-version is not set.</summary>
@@ -25,9 +31,12 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// <summary>Reads the peer certificate, and returns why it is valid for none of the peer URLs, or null.</summary>
     public Func<string?>? GetCertificateError { get; init; }
 
-    /// <summary>The directory as this start first found it, before any wait for DNS. Null if it had a log.</summary>
+    /// <summary>
+    /// Watches the data directory from the very beginning of this start, before any wait for DNS, so that files which appear
+    /// during that wait are noticed. Null if the directory already had a log.
+    /// </summary>
     public EmptyDirectory? EmptyDirectory { get; init; }
 
-    /// <summary>Null if the process begins with this start.</summary>
+    /// <summary>The state that earlier starts of the member in this process have left; null if this is the first.</summary>
     public HostRun? Run { get; init; }
 }

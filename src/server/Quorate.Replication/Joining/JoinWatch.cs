@@ -9,8 +9,9 @@ using Member = Quorate.Server.Replication.Member;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Keeps asking the hosts behind --join while a member runs, and passes their responses to the gate. It also reports what would
-/// keep this member from returning after a lost disk, and what keeps the other hosts from joining now.
+/// Polls the hosts at the URLs of --join while a member runs, and passes their responses to the <see cref="RunGate"/>, which ends
+/// the member if another cluster has replaced its own. It also reports what would prevent this member from rejoining after a lost
+/// disk, and what prevents waiting hosts from joining now.
 /// </summary>
 internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
     RunGate gate)
@@ -21,7 +22,10 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
 
-    /// <summary>A login costs a password hash and a log entry, and every member logs a refusal.</summary>
+    /// <summary>
+    /// How often the credentials for joining are tested while users and roles do not change. That is seldom, because a login
+    /// costs a password hash and a log entry, and every member logs a failed one.
+    /// </summary>
     private static readonly TimeSpan s_loginInterval = TimeSpan.FromMinutes(10);
 
     private readonly MemberOptions _options = member.Options;
@@ -30,7 +34,10 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
     private (ulong Revision, long Timestamp, string? Refusal)? _login;
     private bool _wasAlone;
 
-    /// <summary>The hosts that the last round has not accounted for. They may be cut off, and return with other data.</summary>
+    /// <summary>
+    /// The endpoints that did not answer in the last round, and that belong neither to a connected peer nor to a known spare.
+    /// They are polled more often, because they may be cut off and return with the data of another cluster.
+    /// </summary>
     private JoinEndpoint[] _silent = [];
 
     public async Task RunAsync()
@@ -64,7 +71,8 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
             settings.Urls.Except(_options.ClientUrls), member.Ending,
             endpoint => only?.Contains(endpoint) ?? !endpoint.IsAmong(_options.ClientUrls)).ConfigureAwait(false);
 
-        // A load balancer on another host may lead to another member next time.
+        // Ignore this member's own answers, unless they came through another host. That host is a load balancer, which may lead
+        // to a different member next time.
         answers.RemoveAll(each => each.MemberId == member.Id && !network.IsOnOtherHost(each.Endpoint));
         Outcome<HostState>[] hosts = await Task.WhenAll(answers.Select(answer => Outcome<HostState>
             .OfAsync(answer.Endpoint, _ => answer.AskSenderAsync(transport, member.Ending)))).ConfigureAwait(false);
@@ -85,7 +93,8 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         _silent = [.. failures.Where(each => each.Error is not JoinFlagException).Select(each => each.Endpoint)
             .Where(endpoint => !endpoint.IsAmong(known))];
 
-        // A smaller cluster has no quorum after the loss of a disk, whatever its flags are.
+        // Look for obstacles to rejoining only with three or more voters. A smaller cluster has no quorum after the loss of a
+        // disk, so the member could not rejoin with any flags.
         string? stranger = FindOtherCluster(hosts);
         string? obstacle = view.Voters.Length < 3 ? null
             : stranger ?? await FindObstacleAsync(view, hosts.FirstOrDefault()?.Endpoint, failures).ConfigureAwait(false);
@@ -145,7 +154,8 @@ internal sealed class JoinWatch(JoinSettings settings, Member member, IJoinNetwo
         _wasAlone = endpoint is null && voters.All(each => transport.ActiveSince(each.Id) is not null);
         if (endpoint is null)
         {
-            // Silence counts only if it lasts while all voters run.
+            // No endpoint of --join has answered. Report that only if it was so in two rounds in a row while all voters were
+            // connected; otherwise the members there may just be down.
             string alone = string.Join("; ", failures.Select(each => $"{each}").Prepend("its --join leads to no other voter"));
             return Preflight.FindWrongFlag(failures)?.Explanation
                 ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);

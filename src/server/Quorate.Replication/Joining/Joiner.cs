@@ -44,11 +44,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <summary>The result of <see cref="DiscardIfSpent"/> for the start before this one; 0 for none.</summary>
     public ulong SpentId { get; init; }
 
-    /// <summary>Told at each step whether the member has --voters and has found its cluster.</summary>
+    /// <summary>
+    /// Called at each step of waiting, with true if the member has --voters and has found its cluster, so that it may have to
+    /// wait as a spare.
+    /// </summary>
     public Func<bool, Task> StandBy { get; set; } = _ => Task.CompletedTask;
 
     /// <summary>
-    /// Completes when the member that was started has its peer URLs and its vote in the cluster, or has ended.
+    /// Completes when the cluster lists the started member with its current peer URLs and its intended role, or when the member
+    /// has ended.
     /// </summary>
     public Task Settled { get; private set; } = Task.CompletedTask;
 
@@ -76,7 +80,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         return start;
     }
 
-    /// <summary>Starts the member, unless its data must not run beside the hosts behind --join.</summary>
+    /// <summary>
+    /// Starts the member. If it has data, this first checks that no other cluster at the URLs of --join forbids that.
+    /// </summary>
     /// <param name="factory">Made from the result of <see cref="PrepareAsync"/>.</param>
     public async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified, CancellationToken cancellation)
     {
@@ -100,11 +106,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     }
 
     /// <summary>
-    /// A learner can acknowledge entries before the cluster lists it as started. If it then loses its disk and takes its id
-    /// again, it fails before it has applied anything. This deletes what such a member has written, and returns its id, for
-    /// <see cref="SpentId"/> of the next start. So it does for a spare that was removed before it voted, and for a voter that
-    /// has handed its seat over. For any other member that has stopped, it does nothing and returns 0.
+    /// Deletes the data of a stopped member whose id can never be used again, and returns that id for <see cref="SpentId"/> of
+    /// the next start. For any other member it does nothing and returns 0.
     /// </summary>
+    /// <remarks>
+    /// There are three cases. A spare was removed before it became a voter. A voter has handed its seat to a successor. Or a
+    /// learner acknowledged entries before the cluster listed it as started, lost its disk, and took the same id again; it then
+    /// fails before it has applied anything, because the leader expects it to have those entries.
+    /// </remarks>
     public static ulong DiscardIfSpent(Member stopped)
     {
         if (stopped.HasHandedOver || (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped)))
@@ -122,7 +131,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         return stopped.Id;
     }
 
-    /// <summary>Whether a member has come as a spare, and does not know of a vote yet.</summary>
+    /// <summary>Whether a member joined as a spare, and has not yet learned that it was promoted to a voter.</summary>
     public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareCopy.In(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
@@ -142,7 +151,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// Makes this member found a cluster. Returns how many voters it will have when the other members of --join have joined.
     /// Throws an <see cref="EtcdException"/> if it refuses, which is transient if a later request may succeed.
     /// </summary>
-    /// <param name="run">From <see cref="Describe"/>. So a request that arrives after a restart has no effect.</param>
+    /// <param name="run">
+    /// The random token that <see cref="Describe"/> has returned. It changes with each restart, so a delayed request for an
+    /// earlier process is refused.
+    /// </param>
     /// <param name="size">The number of members at the URLs of --join; 0 for one at each URL.</param>
     public Task<int> FoundAsync(string run, int size)
     {
@@ -277,7 +289,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    /// <summary>A request that waits is refused if no more are taken: it must not be carried out at some later time.</summary>
+    /// <summary>
+    /// Sets what prevents this member from founding a cluster, and whether it accepts requests to found one. If it accepts none,
+    /// a pending request is refused now, so that it is not carried out at some later time when the operator no longer expects it.
+    /// </summary>
     private void SetState(string? obstacle, bool takesRequests)
     {
         TaskCompletionSource<int>? refused = null;
@@ -297,11 +312,13 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private async Task<Version> PrepareRestartAsync(ulong id, ClusterView cluster, HostState[] others,
         CancellationToken cancellation)
     {
-        // Until the member has caught up, its database has no version, or an earlier one than it had joined with.
+        // Until the member has caught up, its database has no cluster version, or an older one than the cluster had when the
+        // member joined. So the version at joining is kept in a file of its own.
         Version? joined = _options.Record.Joined.Read() is [string text, ..] ? EtcdVersion.ParseMinor(text) : null;
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
 
-        // The data directory may be lost while the log in --wal-dir is left.
+        // Both records of the version are missing if the data directory was lost while the log in --wal-dir survived. Then ask a
+        // running member.
         if (cluster.Members.Count <= 1 && (stored ?? joined) is null && others is [var other, ..]
             && other.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
             && await _finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
@@ -320,11 +337,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             : _options.CompatVersion;
     }
 
-    /// <summary>A directory at a new address may be a copy. Two processes with one id would vote twice.</summary>
+    /// <summary>
+    /// Throws if another running process has this member's id. A data directory that is started at a new address may be a copy,
+    /// and two processes with the same id could vote twice in one term.
+    /// </summary>
     private async Task CheckNoCloneAsync(ClusterMember own, ulong clusterId, CancellationToken cancellation)
     {
-        // The original may have changed its client URLs since the copy was made.
-        // A cloned host can have the same ones, so only an address that the directory does not know is surely this process.
+        // Ask the cluster where the original is, because it may have changed its client URLs since the copy was made. Skip only
+        // those client URLs of this process that the data directory does not list. The listed ones may lead to the original,
+        // because a cloned host can advertise the same URLs.
         (List<MemberListing> answers, _) = await _finder.AskAllAsync(settings.Urls, cancellation,
             endpoint => !endpoint.IsAmong(_options.ClientUrls.Except(own.ClientUrls))).ConfigureAwait(false);
         IEnumerable<string> urls = answers.SelectMany(answer => answer.Members).Where(member => member.Id == own.Id)

@@ -5,10 +5,15 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// The learner that this member has added for itself. It blocks all other joins, so the member withdraws it if the cluster's
-/// calls do not arrive. The file <c>member/joining</c> tells a restarted member that the learner is its own: it has the peer
-/// URLs, and the id that was given up. That id is never used, because the request to remove it may still be in flight.
+/// Tracks the learner that this member has added to the cluster for itself. A cluster allows only few learners, by default one,
+/// so a learner that never starts blocks other members from joining. The member therefore removes it again if the cluster's calls
+/// do not arrive.
 /// </summary>
+/// <remarks>
+/// The file <c>member/joining</c> lets a restarted member recognize the learner as its own. It holds the peer URLs and, once the
+/// member has given up, the learner's id. The member never starts with that id afterwards, because its request to remove the
+/// learner may still be in flight.
+/// </remarks>
 internal sealed class LearnerClaim(MemberOptions options)
 {
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
@@ -19,10 +24,16 @@ internal sealed class LearnerClaim(MemberOptions options)
     private (ulong Id, long Since) _unreached;
     private (TimeSpan Length, long Since) _pause;
 
-    /// <summary>Whether the member leaves the place to others for now.</summary>
+    /// <summary>
+    /// Whether the member has recently withdrawn its learner, and waits before it adds another, so that other members can join in
+    /// the meantime.
+    /// </summary>
     public bool IsPausing => _pause.Length > TimeSpan.Zero && _time.GetElapsedTime(_pause.Since) < _pause.Length;
 
-    /// <summary>Must be called before the learner is added.</summary>
+    /// <summary>
+    /// Stores this member's peer URLs in the file. It must be called before the learner is added, so that a crash cannot leave a
+    /// learner that the member does not recognize as its own.
+    /// </summary>
     public void Record() => _file.Update([TextOf(options.PeerUrls), .. _file.Read().Skip(1)]);
 
     /// <summary>Returns the learner that this member has added and not started, also under its earlier peer URLs.</summary>
@@ -30,7 +41,10 @@ internal sealed class LearnerClaim(MemberOptions options)
         ? listing.Members.FirstOrDefault(each => each is { IsLearner: true, IsStarted: false } && TextOf(each.PeerUrls) == urls)
         : null;
 
-    /// <summary>Returns whether the learner is to be removed. Once true, it stays true.</summary>
+    /// <summary>
+    /// Returns whether the learner must be removed, because the cluster's calls have not reached this member for too long. The
+    /// decision is stored, so it stays true for this learner even after a restart.
+    /// </summary>
     public bool GivesUp(ClusterMember learner, bool isReached)
     {
         if (_file.Read() is [_, string id, ..] && id == learner.HexId)

@@ -11,7 +11,10 @@ internal sealed record MemberListing(JoinEndpoint Endpoint, ulong ClusterId, ulo
 {
     public ClusterMember? Sender => Members.FirstOrDefault(member => member.Id == MemberId);
 
-    /// <summary>Adds what the sender says at its peer port, if that responds.</summary>
+    /// <summary>
+    /// Describes the member that sent this list. If its peer port responds, the description includes what it reports there, such
+    /// as its lineage.
+    /// </summary>
     public async Task<HostState> AskSenderAsync(IPeerTransport transport, CancellationToken cancellation)
     {
         IReadOnlyList<string> urls = Sender?.PeerUrls ?? [];

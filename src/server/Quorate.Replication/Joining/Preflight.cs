@@ -37,7 +37,8 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
                 + "flags or configuration file, so that it chooses them itself");
         }
 
-        // The configuration file of 0.3.0 sets this URL. A cluster that already lists it is left as it is.
+        // The configuration file that came with release 0.3.0 sets this client URL, which other hosts cannot use. It is tolerated
+        // if the cluster already has a member with that URL.
         if (options.ClientUrls is [DefaultClientUrl] && endpoints.Any(network.IsOnOtherHost) && voters is [var first, ..]
             && !first.Members.Any(member => member.ClientUrls.Contains(DefaultClientUrl)))
         {

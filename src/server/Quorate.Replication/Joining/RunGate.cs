@@ -8,7 +8,10 @@ using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Replication.Joining;
 
-/// <summary>Asks the hosts behind --join, and carries out what <see cref="RunRules"/> makes of their responses.</summary>
+/// <summary>
+/// Keeps a member from running beside another cluster that competes for the same clients. It asks the hosts at the URLs of
+/// --join, lets <see cref="RunRules"/> judge each response, and refuses the start or ends the member accordingly.
+/// </summary>
 internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
     /// <summary>A cold start waits this long for a host that is down, or not yet started.</summary>
@@ -16,7 +19,10 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>Every restart asks whether a voter serves, so it waits only briefly. It asks again before a refusal.</summary>
+    /// <summary>
+    /// The timeout for the first check whether another voter of this cluster is serving. It is short, because every restart makes
+    /// this check. Before a start is refused, the check is repeated with the normal timeout.
+    /// </summary>
     private static readonly TimeSpan s_firstTimeout = TimeSpan.FromMilliseconds(300);
 
     private readonly MarkerFile _rival = options.Record.Rival;
@@ -33,8 +39,10 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
     }
 
     /// <summary>
-    /// Lets a member serve after a cold start, or ends it. Its peer port responds before it looks, so of two clusters that start
-    /// together, at least one finds the other. A last look finds one whose peer port was not guessed, or was too slow.
+    /// After a cold start, checks the other hosts again, and then either lets the member serve clients or ends it. This member's
+    /// peer port already responds when it makes the check. So if two competing clusters start at the same time, the one that
+    /// checks later finds the other. One more check follows after serving has begun. It finds a cluster whose peer port was
+    /// guessed wrongly or answered too slowly.
     /// </summary>
     public async Task AdmitAsync(Member member)
     {
@@ -120,7 +128,11 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
         return Refusals.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
     }
 
-    /// <summary>Returns a refusal if the host to which this member has given way responds neither with data nor empty.</summary>
+    /// <summary>
+    /// If this member has once stopped in favour of another cluster, returns an error while the host of that cluster is silent;
+    /// otherwise null. That host may only be rebooting, and starting now would revive the replaced cluster. Any answer ends the
+    /// wait, whether the host has data or is empty.
+    /// </summary>
     private async Task<BootstrapException?> FindSilentRivalAsync(HostState own, Outcome<HostState>[] seen,
         CancellationToken cancellation)
     {
@@ -129,7 +141,8 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
             return null;
         }
 
-        // DNS may drop a host while it is down, and a name of its own may lead to a new address.
+        // Find the recorded host by its URL and address, or else by its URL alone if that names a single host, whose address may
+        // have changed. If DNS no longer lists the host, as may happen while it is down, use the recorded address.
         Outcome<HostState>? host = Array.Find(seen, each => each.Endpoint.Url == url && each.Endpoint.Address == address)
             ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
         JoinEndpoint endpoint = host?.Endpoint ?? new JoinEndpoint(url, address);

@@ -6,8 +6,10 @@ using Quorate.Storage.Files;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// The other data directories on a volume that belongs to one member. After a restore into a new directory, the previous one
-/// still has the old cluster, and reverted settings would start it on all members at once, with no peer left to object.
+/// Guards against starting from the wrong one of several data directories on a member's volume. After a restore into a new
+/// directory, the previous directory still holds the old cluster. If the settings were reverted, all members would start that old
+/// cluster at once, and no peer would be left to notice. So the directory in use fences its siblings: it marks them as not to be
+/// started.
 /// </summary>
 internal sealed class SiblingDirectories(MemberOptions options)
 {
@@ -25,7 +27,8 @@ internal sealed class SiblingDirectories(MemberOptions options)
     /// </summary>
     public void Fence() => _log.TryStore(NotFenced, () =>
     {
-        // A new mark at each start tells this directory from its copies, and recognizes it behind a link or a second mount.
+        // Write a new random mark at each start. A sibling with the same mark is this very directory, seen through a link or a
+        // second mount, whereas a copy has an older mark.
         string mark = $"{options.Random.NextInt64():x16}";
         bool isFirstStart = !options.Record.LastStart.Exists;
         options.Record.LastStart.Write(mark);
@@ -76,8 +79,10 @@ internal sealed class SiblingDirectories(MemberOptions options)
         var record = new MemberRecord(_files, sibling);
         (string? mark, LineageFile lineage) = (record.LastStart.Read().FirstOrDefault(), record.Lineage);
 
-        // A directory that awaits its first start must stay usable, and one that ran without the flag has no mark. A lineage is
-        // completed by running, except that of a recovery, which is spared if it appeared after this directory's first start.
+        // Fence only directories in which a member has run, because a freshly restored one must stay usable. One that ran without
+        // this feature has no mark, so two other signs count: the file that joining writes, and a complete lineage. A forced
+        // recovery has a complete lineage before it has run. So it is fenced only at this directory's first start; if it appears
+        // later, it is newer than this directory.
         bool hasRun = mark is not null || record.Joined.Exists
             || (lineage.Read() is { IsComplete: true } known && (isFirstStart || known.Origin != LineageOrigin.Recovered));
         if (!hasRun || mark == ownMark || lineage.ReadFence() is not null)

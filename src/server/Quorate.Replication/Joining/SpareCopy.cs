@@ -14,7 +14,10 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
 
     private readonly MemberRecord _record = new(files, dataDirectory);
 
-    /// <summary>The size of the cluster before this member gave up the id of its lost disk; 0 if it has not.</summary>
+    /// <summary>
+    /// The number of voters that the cluster had before this member removed its own former id after a lost disk; 0 if it has not
+    /// done so.
+    /// </summary>
     public int FormerVoters
     {
         get => int.TryParse(_record.FormerVoters.Read().FirstOrDefault(), out int voters) ? voters : 0;
@@ -27,7 +30,7 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
 
     public bool IsOf(ulong member) => _record.Spare.Read().FirstOrDefault() == $"{member:x}";
 
-    /// <summary>From now on, the data is that of an ordinary member.</summary>
+    /// <summary>Removes the markers of a spare, so that the data counts as that of an ordinary member from now on.</summary>
     public void Keep()
     {
         _record.FormerVoters.Delete();
@@ -40,7 +43,10 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
         FinishDiscarding();
     }
 
-    /// <summary>Must be called before anything else looks at the directory.</summary>
+    /// <summary>
+    /// Completes a deletion of the data that was begun, possibly before a crash. A start must call this before anything else
+    /// reads the directory, which could otherwise be taken for a member with half of its files.
+    /// </summary>
     public void FinishDiscarding()
     {
         if (_record.Spare.Read() is [Discarded, ..])
@@ -52,7 +58,7 @@ internal sealed class SpareCopy(IFileSystem files, string dataDirectory, string 
         }
     }
 
-    /// <summary>Leaves the other files that --wal-dir may have.</summary>
+    /// <summary>Deletes the files of the write-ahead log, but no other files that the directory of --wal-dir may hold.</summary>
     public void DeleteLog() => DeleteFiles(logDirectory, path => path.EndsWith(".wal", StringComparison.Ordinal));
 
     private void DeleteFiles(string directory, Func<string, bool> selects)

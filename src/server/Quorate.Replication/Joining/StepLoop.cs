@@ -17,15 +17,24 @@ internal sealed class StepLoop(MemberOptions options, MemberLog log)
 
     private readonly TimeProvider _time = options.Time;
 
-    /// <summary>For each reason since the last step that was taken, how long the member had waited at its next line.</summary>
+    /// <summary>
+    /// For each reason to wait that has occurred since the last successful step: the total waiting time at which it is logged
+    /// next.
+    /// </summary>
     private readonly Dictionary<string, TimeSpan> _nextLines = [];
     private (string? Remedy, long Since) _reason;
     private string? _spareCause;
 
-    /// <summary>Gets the reason after each attempt if its remedy has applied for some seconds, and otherwise null.</summary>
+    /// <summary>
+    /// Called after each attempt. Its argument is the reason for waiting if the same remedy has applied for some seconds, and
+    /// null otherwise.
+    /// </summary>
     public required Action<WaitException?> Stuck { get; init; }
 
-    /// <param name="step">Returns true if the work is done, and false if it has taken a step.</param>
+    /// <param name="step">
+    /// Returns true if the work is done, and false if it has made progress and must be called again. It throws a
+    /// <see cref="WaitException"/> if it has to wait.
+    /// </param>
     public async Task RunAsync(Func<Task<bool>> step, CancellationToken cancellation)
     {
         long since = _time.GetTimestamp();

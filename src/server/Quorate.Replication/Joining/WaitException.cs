@@ -1,10 +1,15 @@
 namespace Quorate.Replication.Joining;
 
-/// <summary>The next step cannot be taken yet. It is tried again.</summary>
+/// <summary>
+/// Thrown by a step of joining that cannot be taken yet. The <see cref="StepLoop"/> logs the reason, pauses, and tries again.
+/// </summary>
 /// <param name="message">What the member waits for, as a constant line of the log.</param>
-/// <param name="cause">The facts.</param>
+/// <param name="cause">The details of what was observed, such as addresses and errors.</param>
 /// <param name="remedy">What an operator can do if it lasts.</param>
-/// <param name="mayLackQuorum">Adds advice on a lost quorum to the log. Status omits it, because it knows better.</param>
+/// <param name="mayLackQuorum">
+/// Whether the logged remedy also says what to do about a lost quorum. <see cref="Explanation"/> omits that part, because the
+/// status output, which shows it, judges the quorum itself.
+/// </param>
 internal sealed class WaitException(string message, string cause, string? remedy = null, bool mayLackQuorum = false)
     : Exception(message)
 {

@@ -4,12 +4,12 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Lifecycle;
 
 /// <summary>What the member on one host says about itself and its cluster.</summary>
-/// <param name="ClusterId">0 for a cluster that says nothing without a login.</param>
+/// <param name="ClusterId">The id of the cluster; 0 if the host requires a login before it tells anything.</param>
 /// <param name="PeerUrls">Where the member runs, which need not be where its cluster lists it.</param>
 internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyList<ClusterMember> Members,
     IReadOnlyList<string> PeerUrls)
 {
-    /// <summary>Null if the member does not say, like Go etcd and Quorate before 0.6.0.</summary>
+    /// <summary>A checksum of the member's --join list; null if it reports none, like Go etcd and Quorate before 0.6.0.</summary>
     public uint? JoinChecksum { get; init; }
 
     /// <summary>Whether it has served no clients since its start.</summary>
@@ -23,7 +23,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     /// <summary>The ids of some former members.</summary>
     public IEnumerable<ulong> Removed { get; init; } = [];
 
-    /// <summary>They are known only for the local host.</summary>
+    /// <summary>The client URLs of the member. They are set only in the state of the local host.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
     public bool Serves => HasLeader && !IsStarting;

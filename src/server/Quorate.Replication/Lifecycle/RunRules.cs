@@ -6,7 +6,10 @@ namespace Quorate.Replication.Lifecycle;
 /// </summary>
 internal static class RunRules
 {
-    /// <param name="isColdStart">Whether no voter of the member's cluster has served before it, in this start.</param>
+    /// <param name="isColdStart">
+    /// Whether the member is starting while no other voter of its cluster is serving, so that its start could revive an abandoned
+    /// cluster.
+    /// </param>
     public static Ruling Decide(HostState own, HostState other, bool isColdStart) => new Kinship(own, other) switch
     {
         // A member that follows a leader learns of its removal from the log, and needs to believe nobody else.
@@ -16,12 +19,16 @@ internal static class RunRules
         _ => Ruling.Run,
     };
 
-    /// <summary>A refused cold start interrupts nobody, so a suspicion is enough.</summary>
+    /// <summary>
+    /// Whether the other cluster forbids a cold start of this member. A suspicion is enough here, because this member's cluster
+    /// is not serving, so a refusal interrupts no client.
+    /// </summary>
     private static bool BlocksStart(Kinship kin)
     {
         (HostState own, HostState other) = kin;
 
-        // At the first start after a restore, an operator is present, and any cluster shows that a host was missed.
+        // At the first start after a restore, any other cluster shows that the restore has missed a host, and an operator is
+        // there to see the error. A descendant that does not list this host has replaced this member's cluster.
         if (own.IsFreshRestore || (kin.IsDescendant && !other.Lists(own)))
         {
             return true;
@@ -31,29 +38,35 @@ internal static class RunRules
         bool competes = own.IsAlone || other.Lists(own)
             || (other.IsRebuilt ? kin.SharesJoin != false : kin is { IsRelative: true, SharesJoin: true });
 
-        // A member without a leader is no obstacle to a majority, nor to the recovery that it makes necessary. One that is
-        // starting will look at this one before it serves.
+        // A competitor with a leader always blocks the start. One without a leader blocks only a cluster of one, and not even
+        // that in two cases: if this cluster is its forced recovery, which its lost quorum made necessary, or if it is still
+        // starting, because it will then check this host before it serves.
         return competes && (other.HasLeader || (own.IsAlone && !other.IsStarting && !kin.Reversed.IsRecovery));
     }
 
     /// <summary>
-    /// Service managers restart a refused member, which must not take over while its successor reboots. But if two clusters
-    /// waited for each other, both would stay down. So only an ancestor waits, and only for a descendant that has served.
+    /// Whether the other cluster has replaced this one, so that this member must stay down even while that cluster is
+    /// unreachable. Service managers restart a refused member, which would otherwise revive the old cluster while the new one
+    /// reboots. But if two clusters waited for each other, both would stay down. So only the ancestor waits, and only for a
+    /// descendant that has served clients.
     /// </summary>
     private static bool HasTakenOver(Kinship kin) =>
         kin is { IsDescendant: true, SharesAncestry: not false, IsRehearsal: false, Other.IsStarting: false }
         && ((kin.SharesJoin ?? kin.SharesHost) || kin is { SharesAncestry: true, SharesHost: true });
 
     /// <summary>
-    /// A cluster that serves stops only on proof of the same data and the same clients: a stranger lacks the first, and a staging
-    /// copy the second. Both sides compare the same two ranks, so that exactly one of them stops.
+    /// Whether this member must stop, although it is serving, in favour of the other cluster. That needs proof that both have the
+    /// same origin and the same clients: an unrelated cluster does not share the ancestry, and a staging copy does not share the
+    /// --join list. Both sides compute and compare the same two ranks, so only one of them stops.
     /// </summary>
     private static bool Prevails(Kinship kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
         && RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
 
     /// <summary>
-    /// With a recovery, an operator has declared the other members lost. A restore may be a rehearsal until other hosts have
-    /// joined it. Between equals the choice is arbitrary, since a stop can be undone, and writes to two clusters cannot.
+    /// Ranks the other cluster for <see cref="Prevails"/>; the higher rank keeps running. A forced recovery ranks highest,
+    /// because the operator has declared the old members lost. A restore ranks next, but only once other hosts have joined it;
+    /// until then it may be a rehearsal, and rehearsals rank lowest. Between equal ranks, the lineage's run decides. That choice
+    /// is arbitrary, but stopping the wrong cluster can be undone, whereas writes to two clusters cannot be merged.
     /// </summary>
     private static (int Rank, ulong? TieBreak) RankOfOther(Kinship kin) => (kin switch
     {

@@ -6,8 +6,8 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Proposes this member's changes of the cluster's members, and passes applied changes to the core. Only the member loop uses
-/// this class.
+/// Proposes the membership changes that were requested on this member, and passes applied changes to the consensus core. Only the
+/// member loop uses this class.
 /// </summary>
 internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, ILoopOwner owner, WaitingCalls calls)
 {
@@ -19,7 +19,10 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     private Message? _forwarded;
     private Message? _refusal;
 
-    /// <summary>The copies of the change in flight that were proposed and that no leader has refused.</summary>
+    /// <summary>
+    /// How often the pending change has been proposed, minus the number of refusals that leaders have sent for it. At 0, no copy
+    /// of it can be committed any more, so its caller may be told of the refusal.
+    /// </summary>
     private int _attempts;
 
     private ulong _transferTerm;
@@ -60,11 +63,11 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>
-    /// Called when an empty entry was applied. It is either the first entry of a leader's term, or it replaces a configuration
-    /// change that the leader refused: etcd's leaders do so while another change is not applied, Quorate's also when the members
-    /// have changed since the request. Either way, this member's pending change may be lost. So it is proposed again, or refused
-    /// here, where its caller waits. If the log then contains it twice, the second one has no effect, except for an update of
-    /// URLs.
+    /// Proposes this member's pending change again, because it may have been lost. It is called when an empty entry was applied.
+    /// Such an entry is either the first of a new leader's term, or it replaces a change that the leader refused: etcd's leaders
+    /// refuse while another change is not applied, and Quorate's also if the members have changed since the request. If the
+    /// change is no longer allowed, its caller gets the error instead. Should the log end up with two copies, the second fails
+    /// validation and has no effect. That is not so for an update of peer URLs, which is therefore never repeated.
     /// </summary>
     public void ProposeAgain()
     {
@@ -84,8 +87,10 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>
-    /// Returns why this leader refuses a change, and tells the member that forwarded it. Raft has no message for that, so this is
-    /// a ReadIndex response without entries, which other versions drop. Its LogTerm is the status code.
+    /// Returns why this leader refuses a change, or null if it accepts it. If a Quorate member has forwarded the change, the
+    /// leader also sends it the refusal. Raft has no message for that, so it uses a ReadIndex response without entries, which
+    /// other versions drop. The field LogTerm carries the status code, RejectHint the id of the change, and Context the error
+    /// text.
     /// </summary>
     public string? Check(ConfChangeV2 change)
     {
@@ -159,12 +164,14 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
         return node.HandOver(local.IsConnected) != 0;
     }
 
-    /// <param name="own">Its proposal, if this member has made it.</param>
+    /// <summary>Returns the error for a change that must not be proposed now; null if it may be.</summary>
+    /// <param name="own">The proposal of the change if it was requested on this member; otherwise null.</param>
     private EtcdException? FindRefusal(ConfChangeV2 change, PendingProposal? own) => own?.Holds switch
     {
         { } holds when node.Role != RaftRole.Leader || !holds() => new(StatusCode.Aborted, "the cluster has changed meanwhile"),
 
-        // etcd's rule admits no learner while a voter of three is down, although a learner does not change the quorum.
+        // The leader has decided on this learner itself, so skip etcd's quorum check. That check admits no learner while one of
+        // three voters is down, although a learner does not change the quorum.
         not null when change.Changes is [{ Type: ConfChangeType.AddLearnerNode }] => null,
         _ => owner.CheckChange(node, change),
     };

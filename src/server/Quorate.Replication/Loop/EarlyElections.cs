@@ -9,7 +9,9 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
     /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
     private bool _isNewCluster = !local.IsRestart && !local.Options.JoinsExisting;
 
-    /// <summary>The leader whose end is still to be reported to the core; 0 for none.</summary>
+    /// <summary>
+    /// The id of a leader whose process seems to have ended, until the core has been told of that; otherwise 0.
+    /// </summary>
     private ulong _stoppedLeader;
 
     /// <summary>Notes that the process of a member seems to have ended.</summary>
@@ -21,12 +23,16 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
         }
     }
 
-    /// <summary>Waits for the leader's last messages, because each of them would make the core trust it again.</summary>
+    /// <summary>
+    /// Tells the core that the leader's process has ended, once the inbox is empty. The inbox may still hold messages of that
+    /// leader, and each of them would make the core follow it again.
+    /// </summary>
     public void ReportStoppedLeader()
     {
         if (_stoppedLeader != 0 && local.Inbox.Messages.IsEmpty)
         {
-            // A longer election timeout is how operators of etcd keep a distant member from leading.
+            // Operators of etcd give a distant member a longer election timeout to keep it from becoming the leader. To respect
+            // that, campaign early only if no other connected voter has a shorter timeout.
             node.ReportStopped(_stoppedLeader, campaigns: !local.Cluster.Voters.Any(voter => voter.Id != _stoppedLeader
                 && local.IsConnected(voter.Id) && local.PeerReports.ReportOf(voter.Id)?.ElectionTimeoutMs is > 0 and long timeout
                 && timeout < (long)local.Options.ElectionTimeout.TotalMilliseconds));

@@ -30,7 +30,10 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
         }
     }
 
-    /// <summary>Passes on what the core accepts now, and drops what has waited for two election timeouts.</summary>
+    /// <summary>
+    /// Passes to the core the held proposals that it accepts now, and drops the others once they have waited for two election
+    /// timeouts.
+    /// </summary>
     public void ProposeHeld()
     {
         for (int count = _held.Count; count > 0; count--)

@@ -6,7 +6,9 @@ namespace Quorate.Replication.Loop;
 /// <summary>What the member loop asks of the member. The loop calls these methods itself, so none of them may block.</summary>
 internal interface ILoopOwner
 {
-    /// <summary>Whether the member has not yet applied an entry of any leader.</summary>
+    /// <summary>
+    /// Whether this member is new: it has neither started with an entry from an elected leader, nor applied one since.
+    /// </summary>
     bool IsNewcomer { get; }
 
     /// <summary>Checks a membership change that is about to be proposed; returns null if the current members allow it.</summary>

@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Leasing;
 using Quorate.Raft;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Loop;
 
@@ -7,6 +8,21 @@ namespace Quorate.Replication.Loop;
 /// Follows the core's role and leader: publishes them to the other threads, and begins and ends what only a leader does. Only the
 /// member loop uses this class.
 /// </summary>
+/// <remarks>
+/// <para>
+/// Leases: only a leader measures their expiry, and it begins only after it has applied the first entry of its term. By then it
+/// has applied every grant, revocation and checkpoint of earlier leaders that will ever be committed. Renewals are not in the
+/// log, so it must assume that each lease was renewed just before the election, and gives it its full TTL again, or the time that
+/// a checkpoint has recorded. It stops measuring when its term ends, even if it wins the next one, because another leader may
+/// have renewed leases in between. Deadlines that outlived a term would end leases whose holders still rely on them.
+/// </para>
+/// <para>
+/// Local reads: a leader that is the only member needs no ReadIndex request, because nobody else can be elected or acknowledge a
+/// write. It must first have applied all that earlier leaders and removed members may have acknowledged. The shortcut ends in the
+/// step in which the core learns of a new member, and so before that member is sent any entry. Learners end it too, because a
+/// learner may apply and acknowledge a write before the leader has applied it.
+/// </para>
+/// </remarks>
 internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner owner, Lessor leases, ReadIndexBatcher reads,
     ProposalQueue proposals)
 {
@@ -33,6 +49,8 @@ internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner 
             Heartbeats.Reset();
         }
 
+        Require(!local.Options.ChecksAllInvariants || !leases.IsPrimary || (leads && _leadingTerm == node.Term),
+            "the deadlines of the leases have outlived their leader's term");
         _leadingTerm = leads ? node.Term : 0;
         _state.Leads = leads;
         ulong before = _state.Leader, now = node.Leader;
@@ -64,8 +82,9 @@ internal sealed class Leadership(MemberContext local, RaftNode node, ILoopOwner 
         {
             _leaderEntryApplied = true;
 
-            // A Go leader confirms renewals without a quorum until it steps down, for up to two election timeouts. It counts on
-            // the election to take one of them, but an early election takes no time.
+            // Extend all leases by the time for which the previous leader may still confirm renewals. A leader that runs Go etcd
+            // confirms them without asking a quorum until it steps down, which takes up to two election timeouts. etcd extends
+            // leases by one timeout and relies on the election to take the other, but an early election takes almost no time.
             bool mayFollowGo = node.ConfState.Voters.Any(id => id != node.Id && !local.Transport.HonoursProposalTerms(id));
             leases.Promote((mayFollowGo ? 2 : 1) * local.Options.ElectionTimeout);
             NoteConfiguration();

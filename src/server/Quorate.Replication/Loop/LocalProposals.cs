@@ -28,12 +28,16 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
 
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
-    /// and not applied. A newcomer proposes nothing, so that it cannot publish itself.
+    /// and not applied. A new member (see <see cref="ILoopOwner.IsNewcomer"/>) proposes nothing. So it cannot publish its name
+    /// yet, and a peer that has seen its id published proves that an earlier process has used this id.
     /// </summary>
     public bool TakesProposals => node.TakesProposals && !owner.IsNewcomer
         && (node.Role != RaftRole.Leader || node.UncommittedSize < (ulong)local.Options.MaxEntryBytes / 2);
 
-    /// <summary>Whether a proposal that is made now can be confined to this term. etcd forwards it to later leaders.</summary>
+    /// <summary>
+    /// Whether the leader will append a proposal either in the current term or not at all. Quorate promises that. A member of
+    /// etcd that has lost its leadership forwards the proposal to the next leader instead.
+    /// </summary>
     private bool CanBindToTerm => node.Leader == node.Id || local.Transport.HonoursProposalTerms(node.Leader);
 
     /// <summary>
@@ -76,8 +80,9 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
     public void NoteCommitted() => local.Queues.CommitTimes.Note(node.LogEntries.Committed);
 
     /// <summary>
-    /// Tells the calls whose entries are committed but not applied. The applier gives them the exact time later, but if it or
-    /// this member's disk is stalled, they may time out first.
+    /// Records in each waiting call whose entry is committed but not yet applied that it has reached the commit phase. The
+    /// applier records the exact time later. But if the applier or this member's disk is stalled, the call may time out first,
+    /// and would then seem to have waited for the commit.
     /// </summary>
     public void ReportUnapplied()
     {
@@ -101,10 +106,15 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
     }
 
     /// <summary>
-    /// Called when the first entry of a term was applied. A log has no entry of an earlier term behind one of a later term. So a
-    /// proposal that could only be appended in an earlier term, and is not applied yet, will never be committed. It waits for a
-    /// new turn.
+    /// Queues the proposals again that were lost with an earlier leader. It is called when the first entry of a term was applied.
     /// </summary>
+    /// <remarks>
+    /// A write must not take effect twice, so a proposal is repeated only if its first copy can never be committed. Terms never
+    /// decrease along the log, so every committed entry of an earlier term precedes the entry that was just applied. The applier
+    /// has removed the proposals of those entries from the table. A proposal that is still there, and that was bound to an
+    /// earlier term, is therefore lost for good. An unbound proposal is not repeated, because a former leader may still forward
+    /// it. Neither is one that a snapshot may contain: see <see cref="ForbidRepeats"/>.
+    /// </remarks>
     public void RepeatLost(ulong term)
     {
         List<PendingProposal> lost = [.. _table.All.Where(proposal => proposal.WasProposed && proposal.ProposedInTerm < term
@@ -117,7 +127,10 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
         }
     }
 
-    /// <summary>A snapshot does not tell which proposals it contains, so none of those under way is known to be lost.</summary>
+    /// <summary>
+    /// Prevents the repetition of all pending proposals. It is called when a snapshot from the leader replaces a part of the log.
+    /// The applier never sees the entries of that part, so a proposal may have taken effect although it is still pending.
+    /// </summary>
     public void ForbidRepeats()
     {
         foreach (PendingProposal proposal in _table.All)

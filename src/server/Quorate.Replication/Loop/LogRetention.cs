@@ -9,10 +9,16 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
 {
     private const ulong CompactionStep = 100;
 
-    /// <summary>Entries that all members have are dropped beyond this size in bytes, however few they are.</summary>
+    /// <summary>
+    /// If the log in memory exceeds this many bytes, entries that all members have are dropped, even if that leaves fewer than
+    /// <see cref="MemberOptions.SnapshotCatchUpEntries"/>.
+    /// </summary>
     private const long SpareEntryBytes = 256 << 10;
 
-    /// <summary>Replaces <see cref="SpareEntryBytes"/> under a leader that does not tell who lags.</summary>
+    /// <summary>
+    /// The larger limit that replaces <see cref="SpareEntryBytes"/> if the leader does not report which entries all members have,
+    /// as etcd does not.
+    /// </summary>
     private const long UncertainEntryBytes = 16 << 20;
 
     private static readonly TimeSpan s_idleLog = TimeSpan.FromSeconds(5);
@@ -72,7 +78,8 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
             through = _replicated.Value;
         }
 
-        // Each compaction moves all other entries, so it waits until it removes a fair share.
+        // Removing entries from the front of the list moves all remaining ones. So wait until enough can be removed at once to be
+        // worth that cost.
         if (through > log.CompactedIndex + Math.Max(CompactionStep, (log.LastIndex - through) / 8))
         {
             log.Compact(through);
@@ -84,8 +91,9 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     }
 
     /// <summary>
-    /// Finds out how far all members have the log. A follower needs old entries only if it becomes the leader of a member that
-    /// lags. Under a leader that does not tell, it assumes that none does while all have been connected for a while.
+    /// Returns the index up to which all members have the log; null if it is unknown. A follower keeps old entries only in case
+    /// it becomes the leader of a member that lags, and takes this index from the leader's heartbeats. If they do not carry it,
+    /// the follower assumes that nobody lags as long as all members have been connected for a while.
     /// </summary>
     private ulong? FindReplicated(RaftLog log)
     {

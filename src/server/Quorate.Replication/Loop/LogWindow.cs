@@ -1,29 +1,35 @@
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Decides how much work of this member may be under way between proposal and apply. The log is one queue, so all of it delays
-/// the next write of every caller. The window grows while a write takes less than twice as long as on an idle log, and shrinks
-/// otherwise. So it is small where disks and peers are near, and large where only much work at once keeps them busy. All sizes
-/// are an <see cref="Queues.EntryCost"/>.
+/// Limits how much work this member may have proposed and not yet applied. The log is a single queue, so all such work delays the
+/// next write of every caller. The limit, called the window, grows while a write takes less than twice as long as it does on an
+/// idle log, and shrinks otherwise. So it stays small with fast disks and nearby peers, and becomes large where latency is high
+/// and throughput needs many writes in flight. All sizes are in the unit of <see cref="Queues.EntryCost"/>.
 /// </summary>
 /// <param name="maxSize">Returns the size to which the window may grow now.</param>
 internal sealed class LogWindow(Func<long> maxSize)
 {
     public const long MinSize = 256 * 1024;
 
-    /// <summary>A write that shares the log with no more than this has hardly waited for others.</summary>
+    /// <summary>
+    /// If no more than this cost was applied while a write was in flight, its latency counts as that of an idle log.
+    /// </summary>
     private const long IdleCost = 64 * 1024;
 
-    /// <summary>About what the log holds while the windows of all members have their smallest size.</summary>
+    /// <summary>
+    /// Roughly the most that is applied during one write while the windows of all members have their smallest size.
+    /// </summary>
     private const long ThrottledCost = 12 * MinSize;
 
-    /// <summary>So many slow rounds in a row show a slow disk. An overloaded processor often causes a few.</summary>
+    /// <summary>
+    /// After this many slow rounds in a row, the disk is taken to be slow. Fewer may be due to an overloaded processor.
+    /// </summary>
     private const int SlowRounds = 8;
 
     private const int TrustedRounds = 256;
     private const int Smoothing = 8;
 
-    /// <summary>The time that a write may wait for others, beyond the one round of writes that it always may wait for.</summary>
+    /// <summary>The latency that is tolerated on top of twice the idle latency, before the window shrinks.</summary>
     private static readonly TimeSpan s_allowance = TimeSpan.FromMilliseconds(4);
 
     /// <summary>If writes take this long with the smallest windows, the cause is taken to be a disk or the network.</summary>
@@ -34,7 +40,10 @@ internal sealed class LogWindow(Func<long> maxSize)
     /// <summary>The smoothed latency on an idle log.</summary>
     private TimeSpan _idle;
 
-    /// <summary>The lowest latency of the last slow rounds, which stands in for <see cref="_idle"/> for a while.</summary>
+    /// <summary>
+    /// The lowest latency of the last slow rounds with the smallest window. For <see cref="TrustedRounds"/> rounds, it serves as
+    /// the latency of an idle log if it is higher than <see cref="_idle"/>.
+    /// </summary>
     private TimeSpan _throttled;
 
     private int _slowRounds;
@@ -42,14 +51,16 @@ internal sealed class LogWindow(Func<long> maxSize)
 
     public long Size { get; private set; } = MinSize;
 
-    /// <summary>Adjusts the size after a round: the time in which one proposal went through the log.</summary>
-    /// <param name="cost">Of all entries that were applied during the round, also those of other members.</param>
+    /// <summary>
+    /// Adjusts the window after a round, which is the time from proposing one sampled write until it is applied.
+    /// </summary>
+    /// <param name="cost">The cost of all entries that were applied during the round, including those of other members.</param>
     /// <param name="wasFull">Whether a proposal has had to wait for the window.</param>
     public void EndRound(TimeSpan latency, long cost, bool wasFull)
     {
         if (cost <= IdleCost || latency < _idle)
         {
-            // A single stall must not count much.
+            // Limit the sample to about twice the current estimate, so that a single stall hardly raises it.
             _idle += (Min(latency, (2 * _idle) + s_firstRise) - _idle) / Smoothing;
         }
 
@@ -63,9 +74,11 @@ internal sealed class LogWindow(Func<long> maxSize)
     private static TimeSpan Max(TimeSpan one, TimeSpan other) => one > other ? one : other;
 
     /// <summary>
-    /// A log that is never idle does not show that a disk has become slow. So the latency with the smallest windows counts too,
-    /// but only for some rounds; then the window shrinks, and it is measured again. It does not count while other members have
-    /// much under way: each would take the queue of the others for a slow disk, and all windows would grow without end.
+    /// Returns a substitute for the idle latency, or zero if there is none. Under constant load the log is never idle, so
+    /// <see cref="_idle"/> would miss that a disk has become slow, and the window would stay at its minimum. A latency that
+    /// remains high with the smallest window therefore counts as idle latency, but only for a limited number of rounds; then the
+    /// window shrinks, and it is measured again. Rounds in which other members have much in flight are excluded. Otherwise each
+    /// member would mistake the queue of the others for a slow disk, and all windows would grow without end.
     /// </summary>
     private TimeSpan ThrottledLatency(TimeSpan latency, long cost)
     {

@@ -2,6 +2,7 @@ using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Loop;
 
@@ -10,6 +11,21 @@ namespace Quorate.Replication.Loop;
 /// sent, written and applied. It never waits for a disk or a socket. Other threads only add to its <see cref="Inbox"/> and to
 /// its waiting reads; everything else belongs to the loop.
 /// </summary>
+/// <remarks>
+/// <para>
+/// A client's write is acknowledged only when it is durable on a majority and applied here. The order of the steps ensures that.
+/// The loop gives new entries to the <see cref="WalWriter"/>, together with the votes and responses that depend on them, and the
+/// writer sends those only after its sync. The loop itself sends only messages that promise nothing about this member's disk. The
+/// core counts an entry as stored here when the writer has acknowledged it, and releases it for applying when it is both
+/// committed and stored here. Only then does the <see cref="Applier"/> get it and answer the client. If a response overtook the
+/// sync, a power failure could erase a committed entry. If the applier overtook it, a crash could leave a database that is ahead
+/// of the log, and the member could not restart.
+/// </para>
+/// <para>
+/// The writer and the applier each take their work from one queue, which this loop fills in the order of the log. So a received
+/// snapshot is recorded in the log before it replaces the database, and is installed before any entry that follows it is applied.
+/// </para>
+/// </remarks>
 internal sealed class MemberLoop : Worker
 {
     private const int MaxMessagesInStep = 1024;
@@ -91,7 +107,8 @@ internal sealed class MemberLoop : Worker
             _reads.Start();
             HandleReady();
 
-            // Reads that arrived during a round that was just answered must not wait for whatever wakes the loop next.
+            // The call above may have delivered the answer to a ReadIndex request. Start the next request now, or the reads that
+            // arrived in the meantime would wait until something else wakes the loop.
             _reads.Start();
             HandleReady();
             _inbox.AwaitsApplied = _proposals.Queue.HasWaiting
@@ -168,15 +185,19 @@ internal sealed class MemberLoop : Worker
     }
 
     /// <summary>
-    /// Whether a message fits into memory. A follower acknowledges entries without applying them, so while it installs a large
-    /// snapshot, nothing else slows the leader down. The leader repeats what is dropped. Entries are only dropped while the
-    /// applier has work that makes room: earlier entries may need later ones to be committed.
+    /// Whether this member has room for the entries in a message. If not, the message is dropped, and the leader sends the
+    /// entries again later. A follower acknowledges entries before it applies them, so nothing else would slow the leader down
+    /// while the follower installs a large snapshot, for example. Entries are always accepted if all committed ones are applied:
+    /// the applier can then free no room, and the entries in memory may be unable to commit until later ones arrive.
     /// </summary>
     private bool HasRoomFor(Message message) => message is not { Type: MessageType.App, Entries.Count: > 0 }
         || (_node.LogEntries.Bytes <= _options.MaxBacklogBytes && !IsBacklogFillingDisk(_node.LogEntries))
         || _node.LogEntries.Applied >= _node.LogEntries.Committed;
 
-    /// <summary>Whether the disk is full, or nearly so while entries wait for an applier that has megabytes to do.</summary>
+    /// <summary>
+    /// Whether writes are waiting for disk space, or the disk is nearly full while the applier has at least 6 MiB of entries in
+    /// its queue and further committed entries wait for it.
+    /// </summary>
     private bool IsBacklogFillingDisk(RaftLog log) => _options.Disk is { } disk && (disk.Wait.Reason is not null
         || (disk.IsNearlyFull && log.Applying < Math.Min(log.Settled, log.Durable) && !log.HasCommitted(maxApplying: 6 << 20)));
 
@@ -201,7 +222,10 @@ internal sealed class MemberLoop : Worker
         _owner.HandleTick(_node);
     }
 
-    /// <summary>Publishes a backlog of the applier once it has lasted. A burst of commits causes one for a moment.</summary>
+    /// <summary>
+    /// Publishes the number of committed entries that are not applied, if it has been too high for an election timeout. New
+    /// requests are then refused. The delay is there because any burst of commits causes a backlog for a moment.
+    /// </summary>
     private void MeasureBacklog()
     {
         ulong backlog = _node.LogEntries.Committed - _node.LogEntries.Applied;
@@ -234,6 +258,7 @@ internal sealed class MemberLoop : Worker
             _proposals.NoteCommitted();
             if (ready.Committed.Count > 0)
             {
+                Require(ready.Committed[^1].Index <= _node.LogEntries.Durable, "an entry would be applied before it is durable");
                 _applier.Enqueue(ready.Committed);
             }
 
@@ -249,7 +274,10 @@ internal sealed class MemberLoop : Worker
         bool hasSnapshot = false;
         for (int index = 0; index < messages.Count; index++)
         {
-            hasSnapshot |= messages[index].Type == MessageType.Snap;
+            MessageType type = messages[index].Type;
+            Require(type is not (MessageType.Vote or MessageType.VoteResp or MessageType.AppResp),
+                $"Msg{type} would be sent without waiting for the disk");
+            hasSnapshot |= type == MessageType.Snap;
         }
 
         if (_state.Leads)
@@ -275,7 +303,7 @@ internal sealed class MemberLoop : Worker
         _node.Appended(append);
         if (append.Snapshot is { } snapshot)
         {
-            // Queue it before the entries that follow it.
+            // The core now releases the entries that follow the snapshot, so the snapshot must enter the applier's queue first.
             _applier.Install(snapshot);
             _proposals.ForbidRepeats();
         }
@@ -300,7 +328,7 @@ internal sealed class MemberLoop : Worker
 
     private void HandleLeaderEntry(ulong term)
     {
-        // Later empty entries of a term stand for refused configuration changes.
+        // Only the first empty entry of a term marks a new leader. Later ones replace configuration changes that it has refused.
         if (_calls.NoteLeaderEntry(term))
         {
             _reads.Retry(now: true);

@@ -2,10 +2,16 @@ using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
 
-/// <summary>The proposals of one caller and one <see cref="ProposalKind"/>. All sizes are an <see cref="EntryCost"/>.</summary>
+/// <summary>
+/// The queue of proposals that have the same caller and the same <see cref="ProposalKind"/>. The <see cref="ProposalQueue"/> lets
+/// these flows take turns. All sizes are in the unit of <see cref="EntryCost"/>.
+/// </summary>
 internal sealed class ProposalFlow
 {
-    /// <summary>The least expected cost of an open-ended proposal: the next one may differ from the last.</summary>
+    /// <summary>
+    /// The lowest estimate for applying a proposal of the kind <see cref="ProposalKind.OpenEnded"/>. Even if the last one was
+    /// cheap, the next may not be.
+    /// </summary>
     private const long MinApplyCost = 8 * 1024;
 
     /// <summary>The expected cost of applying an open-ended proposal; null until one was applied.</summary>
@@ -23,8 +29,9 @@ internal sealed class ProposalFlow
     public long UnderWay { get; set; }
 
     /// <summary>
-    /// Returns the expected cost of the next proposal. Until an open-ended one was measured, the first counts as cheap and the
-    /// second fills the smallest window.
+    /// Returns the expected cost of a proposal. For an open-ended one, that includes an estimate of applying it. Until one has
+    /// been measured, the first counts as cheap, so that it is not delayed, and each further one counts as a whole window of the
+    /// smallest size, so that they cannot flood the log.
     /// </summary>
     public long CostOf(PendingProposal proposal)
     {

@@ -5,9 +5,10 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Decides which proposal enters the log next. Only a <see cref="LogWindow"/> of work is under way at a time. The rest waits
-/// here, and the flow that has used the least has the next turn (start-time fair queueing). A flow with little under way does not
-/// even wait for the window. Only the member loop uses this class. All sizes are an <see cref="EntryCost"/>.
+/// Decides which proposal enters the log next. The <see cref="LogWindow"/> limits the work that is proposed and not yet applied.
+/// Other proposals wait here, in one <see cref="ProposalFlow"/> for each caller and kind, and the flow that has used the least
+/// has the next turn (start-time fair queueing). A flow with little in flight bypasses the window, which is called an express
+/// turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCost"/>.
 /// </summary>
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProposal> mayPropose)
@@ -25,7 +26,10 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     private readonly LogWindow _window = new(() => options.MaxEntryBytes / 4);
     private readonly TimeProvider _time = options.Time;
 
-    /// <summary>What the flow with the last turn had used. A flow that was idle starts from here, not from 0.</summary>
+    /// <summary>
+    /// The <see cref="ProposalFlow.Used"/> of the flow that had the last turn. A flow that was idle starts from this value, so
+    /// that it cannot save up turns.
+    /// </summary>
     private long _virtualTime;
 
     private long _inWindow;
@@ -36,7 +40,10 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     /// <summary>The proposal whose latency is being measured; its number is 0 if there is none.</summary>
     private (long Number, long Since, long Cost) _round;
 
-    /// <summary>Proposals up to this number are taken for lost, unless they are in the log up to this index.</summary>
+    /// <summary>
+    /// The newest proposal that is suspected to be lost, and the last index of the log when the suspicion arose. Once the log is
+    /// applied up to that index, the proposals up to this number no longer count against the window.
+    /// </summary>
     private (long Number, ulong Index) _doubted;
 
     /// <summary>Whether proposals wait for room in the window.</summary>
@@ -44,7 +51,10 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
 
     public bool IsEmpty => !HasWaiting && _express.Count == 0;
 
-    /// <summary>A further limit on the window for now. Flows with little under way pass even if it is 0.</summary>
+    /// <summary>
+    /// An additional limit on the window, which the applier lowers while database commits fall behind. It does not apply to
+    /// express turns.
+    /// </summary>
     public long Room { get; set; }
 
     public void Add(PendingProposal proposal)
@@ -95,7 +105,10 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
         return null;
     }
 
-    /// <summary>Frees the room of applied proposals. The log keeps their order, so earlier ones are applied or lost.</summary>
+    /// <summary>
+    /// Frees the room of applied proposals in the window. The log keeps the order of proposals, so all those before the newest
+    /// applied one are either applied or lost, and their room is freed too.
+    /// </summary>
     public void Applied(AppliedBatch batch)
     {
         _round.Cost += batch.Cost;
@@ -112,8 +125,9 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     public void LeaderChanged() => EndThrough(_lastNumber);
 
     /// <summary>
-    /// Forgets idle flows and ended calls. Also frees the room of proposals that the applier will not report, because they were
-    /// cancelled or are lost on the way to the leader. They may still be in the log, so they count until that is applied.
+    /// Forgets idle flows and ended calls. It also frees the room of proposals that the applier will never report, because their
+    /// calls were cancelled or they were lost on the way to the leader. Such a proposal may still be in the log and cause work,
+    /// so it keeps its room until the log is applied as far as it reached when the loss was suspected.
     /// </summary>
     /// <param name="applied">The index of the last applied entry.</param>
     /// <param name="last">The index of the last entry in the log.</param>

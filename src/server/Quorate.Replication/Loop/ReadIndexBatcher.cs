@@ -4,6 +4,7 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Loop;
 
@@ -12,6 +13,13 @@ namespace Quorate.Replication.Loop;
 /// its answer share the next one. Any thread may call <see cref="Add"/>, which only adds to a concurrent queue. Everything else
 /// belongs to the member loop.
 /// </summary>
+/// <remarks>
+/// The leader's answer covers the writes that were committed before it received the request, and possibly no later ones. A read
+/// may therefore use only the answer to a request that was sent after the read began. This holds because the reads of a round are
+/// fixed before its first request is sent, and an answer is accepted only if it carries the id of a request of the current round.
+/// A read that joined a running round, or accepted a late answer to an earlier one, could miss a write that had already been
+/// acknowledged.
+/// </remarks>
 internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWaiters waiters, TimeProvider time)
 {
     private static readonly TimeSpan s_retry = TimeSpan.FromMilliseconds(500);
@@ -22,7 +30,13 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
     private ulong _lastId;
     private long _lastAsked;
 
+    /// <summary>This member's commit index when the current round began. The answer must not be below it.</summary>
+    private ulong _committedAtStart;
+
     public MemberLog? Log { get; init; }
+
+    /// <inheritdoc cref="Server.Replication.MemberOptions.ChecksAllInvariants"/>
+    public bool ChecksAllInvariants { get; init; }
 
     public void Add(PendingRead read) => _waiting.Enqueue(read);
 
@@ -44,6 +58,7 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
 
         if (_round.Count > 0)
         {
+            _committedAtStart = node.LogEntries.Committed;
             Ask();
         }
     }
@@ -74,6 +89,8 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
             return;
         }
 
+        Require(!ChecksAllInvariants || state.Index >= _committedAtStart,
+            $"reads would wait for index {state.Index}, although {_committedAtStart} was committed before they were sent");
         List<PendingRead> done = _round;
         _round = [];
         _asked.Clear();
@@ -83,6 +100,8 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
             read.Confirmed = now;
         }
 
+        // A lease renewal only needs to know whether its lease still exists. The leader can tell that from its log, so renewals
+        // do not wait for a slow applier.
         if (node.Role == RaftRole.Leader && state.Index > waiters.Applied && done.Exists(read => read.IsForLeases))
         {
             HashSet<long> revoked = FindUnappliedRevocations();
@@ -117,7 +136,11 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWai
         return hasTimedOut;
     }
 
-    /// <summary>Another member may have acknowledged these already. A request begins with the tag of its kind.</summary>
+    /// <summary>
+    /// Returns the leases whose revocation is committed but possibly not applied here. A follower may already have applied and
+    /// acknowledged such a revocation, so these leases must not be reported as renewed. An encoded request begins with the
+    /// protobuf tag of its kind, so other entries need not be parsed.
+    /// </summary>
     private HashSet<long> FindUnappliedRevocations()
     {
         const byte RevokeTag = (InternalRaftRequest.LeaseRevokeFieldNumber << 3) | 2;

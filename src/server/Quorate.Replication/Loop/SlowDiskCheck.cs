@@ -1,13 +1,14 @@
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Reports this member's disk if it is slow for more than a tenth of the time. A slow sync of the write-ahead log adds its
-/// duration to a debt, which the time with fast syncs pays off. A slow sync is ignored if its size, a lack of CPU, the
-/// start or a defragmentation explains it. The log writer and the member loop share this class under a lock.
+/// Reports this member's disk as slow if syncs of the write-ahead log are slow for more than a tenth of the time. Each slow sync
+/// adds its duration to a debt, and time with fast syncs reduces the debt; the report ends when the debt is paid. A slow sync is
+/// ignored if the size of the write, a lack of CPU, the member's start or a defragmentation explains it. The log writer and the
+/// member loop share this class under a lock.
 /// </summary>
 internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragmenting)
 {
-    /// <summary>This many slow syncs are no hiccup.</summary>
+    /// <summary>The least number of slow syncs for which the disk is reported. Fewer may be a passing disturbance.</summary>
     private const int Few = 3;
 
     private const int MaxSamples = 10;
@@ -15,12 +16,14 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     /// <summary>This many seconds with fast syncs pay for one second of slow ones.</summary>
     private const int FastPerSlow = 9;
 
-    /// <summary>Even a modest disk writes this much.</summary>
+    /// <summary>The write rate that is expected even of a modest disk. A large write may take correspondingly longer.</summary>
     private const double BytesPerSecond = 20e6;
 
     private static readonly TimeSpan s_slow = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Bounds the time for which a disk is still reported after it has recovered.</summary>
+    /// <summary>
+    /// The upper limit of the debt. It bounds the time for which a disk is still reported after it has recovered.
+    /// </summary>
     private static readonly TimeSpan s_maxDebt = TimeSpan.FromSeconds(3);
 
     /// <summary>How long a finding outlasts the last slow sync if no fast one follows.</summary>
@@ -40,12 +43,17 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private long? _began;
     private long _bytes;
 
-    /// <summary>The total delay of the ticks during the write in flight.</summary>
+    /// <summary>
+    /// By how much the member loop's ticks were late in total during the current write. This measures a lack of CPU.
+    /// </summary>
     private TimeSpan _schedulingDelay;
 
     private string? _reported;
 
-    /// <summary>The time between two slow syncs says nothing about the disk unless a fast one lies between them.</summary>
+    /// <summary>
+    /// The debt, reduced for the time since the last slow sync. That time counts only if a fast sync has followed, because time
+    /// without any sync says nothing about the disk.
+    /// </summary>
     private TimeSpan RemainingDebt => _wasLastFast && _slow.Count > 0
         ? _debt - (_time.GetElapsedTime(_lastSlow, _began ?? _time.GetTimestamp()) / FastPerSlow) : _debt;
 
@@ -119,7 +127,8 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
             _slow.Dequeue();
         }
 
-        // The closer the syncs are to the limit, the more of them it takes.
+        // Report the disk once the slow syncs add up to about a second. That takes ten that are barely slow, or three very slow
+        // ones.
         TimeSpan median = _slow.Order().ElementAt((_slow.Count - 1) / 2);
         if (_slow.Count >= Few && _slow.Count * median >= MaxSamples * s_slow)
         {
@@ -133,7 +142,10 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
         _schedulingDelay += delay > TimeSpan.Zero ? delay : TimeSpan.Zero;
     }
 
-    /// <summary>The delay counts twice, because a tick shows only the part of a pause after it was due.</summary>
+    /// <summary>
+    /// Whether a sync took longer than its size and a lack of CPU explain. The scheduling delay counts twice, because a late tick
+    /// reveals only that part of a pause which came after the tick was due.
+    /// </summary>
     private bool IsSlow(TimeSpan took) => took > s_slow + TimeSpan.FromSeconds(_bytes / BytesPerSecond) + (2 * _schedulingDelay);
 
     private void ForgetOld()

@@ -29,6 +29,11 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
     /// Describes the snapshot that the core wants to send. The applier captures the state only afterwards, at this index or a
     /// later one.
     /// </summary>
+    /// <remarks>
+    /// The message that is sent takes its index, term and configuration from the captured state, and the database is opened at
+    /// that same commit. If the message named a later index than the database has, the receiver would never get the entries in
+    /// between.
+    /// </remarks>
     public Snapshot? Describe()
     {
         ulong applied = node.LogEntries.Applied;

@@ -31,7 +31,10 @@ internal sealed class WaitingCalls(MemberContext local, RaftNode node, ReadIndex
         return true;
     }
 
-    /// <summary>Whether a proposal may go to the core now. If not, its call is ended.</summary>
+    /// <summary>
+    /// Whether a proposal may be given to the core now. If it was cancelled, or is restricted to a term that this member does not
+    /// lead, this ends its call with an error and returns false.
+    /// </summary>
     public bool MayPropose(PendingProposal proposal)
     {
         if (proposal.OnlyInTerm != 0 && (node.Role != RaftRole.Leader || node.Term != proposal.OnlyInTerm))

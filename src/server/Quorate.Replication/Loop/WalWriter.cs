@@ -4,6 +4,7 @@ using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Loop;
 
@@ -11,6 +12,20 @@ namespace Quorate.Replication.Loop;
 /// Writes the write-ahead log. Everything queued while the disk was busy goes into the next write, and one sync makes all of it
 /// durable. Then the writer sends the messages that had to wait for the sync.
 /// </summary>
+/// <remarks>
+/// <para>
+/// An append is acknowledged to the core, and its messages are sent, only when its entries, term and vote are durable, and those
+/// of all earlier appends too. This holds because appends are written in the order of the queue, and <see cref="Acknowledge"/>
+/// runs after the one sync that covers them all. A failed write or sync throws, which ends the member without any
+/// acknowledgement. Otherwise a leader could count a copy that a power failure erases. A new commit index alone usually needs no
+/// sync, since a restarted member learns it again from the leader.
+/// </para>
+/// <para>
+/// Log files are released for deletion only when the snapshot that replaces them is durable in all its parts: its file, its
+/// record in the log, and a commit index that covers it. A restart ignores a snapshot beyond the commit index, and would then
+/// need the older files.
+/// </para>
+/// </remarks>
 internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPeerTransport transport, TimeProvider time,
     MemberLog lines)
     : Worker("log-writer")
@@ -29,6 +44,15 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     /// </summary>
     private ulong _newestSnapshot;
 
+    /// <summary>The index of the last entry or received snapshot that was written; null before the first.</summary>
+    private ulong? _lastIndex;
+
+    /// <summary>The last term and vote that were written; null before the first.</summary>
+    private (ulong Term, ulong Vote)? _lastVote;
+
+    /// <summary>Whether entries, a term or a vote were written since the last sync. It is tracked for an assertion.</summary>
+    private bool _needsSync;
+
     public required Inbox Inbox { get; init; }
 
     /// <summary>Called on the writer's thread after each sync, with its duration.</summary>
@@ -39,8 +63,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     public SlowDiskCheck? DiskCheck { get; init; }
 
     /// <summary>
-    /// Queues an append. If it only raises the commit index, no message waits for it, and it is written with the next one or at
-    /// the next tick.
+    /// Queues an append. If it only raises the commit index and no message waits for it, the writer is not woken: the append is
+    /// written together with the next one, or at the next tick.
     /// </summary>
     public void Enqueue(Append append)
     {
@@ -54,7 +78,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     }
 
     /// <summary>
-    /// Queues a snapshot to be recorded whose file is durable. Files that only older snapshots need are deleted.
+    /// Queues one of this member's own snapshots, to be recorded in the log. The snapshot's file must be durable already. Files
+    /// that only older snapshots need are then released for deletion.
     /// </summary>
     public void Record(SnapshotMetadata snapshot)
     {
@@ -101,6 +126,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
                     // older snapshot, and entries would be missing between that one and these.
                     snapshots.Save(snapshot);
                     Save(snapshot.Metadata);
+                    _lastIndex = snapshot.Metadata.Index;
                     Write(append.HardState, []);
                     Write(null, append.Entries);
                 }
@@ -131,13 +157,15 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
         DiskCheck?.End(mustSync);
         if (_saved > 0)
         {
-            // Only now is the commit index durable that the snapshot needs: older log files may go.
+            // A restart uses a snapshot only if the stored commit index covers it. That commit index is durable now, so the log
+            // files before the snapshot may be deleted.
             log.ReleaseTo(_saved);
         }
 
         if (_recorded > 0)
         {
-            // The applier still needs the databases of received snapshots that it has not installed.
+            // Delete received databases only up to this member's own snapshot. Later ones may belong to snapshots that the
+            // applier has not installed yet.
             snapshots.RemoveDatabasesBefore(_recorded);
         }
 
@@ -152,9 +180,27 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             bytes += entries[index].Data.Length;
         }
 
+        Track(state, entries);
         DiskCheck?.Writing(bytes, start);
         log.Append(state, entries);
         Metrics.WalWrite.Observe(time.GetElapsedTime(start));
+    }
+
+    /// <summary>Asserts that a write leaves no gap in the log, and notes whether it needs a sync.</summary>
+    private void Track(HardState? state, IReadOnlyList<Entry> entries)
+    {
+        if (entries.Count > 0)
+        {
+            Require(_lastIndex is null || entries[0].Index <= _lastIndex + 1,
+                $"entry {entries[0].Index} would follow {_lastIndex} in the write-ahead log");
+            (_lastIndex, _needsSync) = (entries[^1].Index, true);
+        }
+
+        if (state is { } written)
+        {
+            _needsSync |= _lastVote is { } last && last != (written.Term, written.Vote);
+            _lastVote = (written.Term, written.Vote);
+        }
     }
 
     private void Sync()
@@ -163,6 +209,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
         long start = time.GetTimestamp();
         log.Sync();
         TimeSpan took = time.GetElapsedTime(start);
+        _needsSync = false;
         Synced?.Invoke(took);
         Metrics.WalBytes.Set(log.Written);
         if (took > s_slowSync)
@@ -178,6 +225,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             return;
         }
 
+        Require(!_needsSync, "entries, a term or a vote would be acknowledged before they are durable");
         foreach (Append append in _appends)
         {
             _messages.AddRange(append.MessagesAfter);

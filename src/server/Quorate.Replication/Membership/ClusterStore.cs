@@ -43,8 +43,9 @@ public sealed class ClusterStore
 
     /// <summary>
     /// Learners that old patch releases of etcd treat as voters, because their URLs were updated by a change without the learner
-    /// flag. Unlike <see cref="ClusterView.DisputedLearners"/>, the set is not stored: the replay of the log must go only by the
-    /// snapshot and the entries that it reads. Any thread may read it.
+    /// flag. Unlike <see cref="ClusterView.DisputedLearners"/>, this set is not stored in the database.
+    /// <see cref="MembershipReplay"/> needs it as it was at each entry that it replays, so it is built only from the snapshot and
+    /// those entries. Any thread may read it.
     /// </summary>
     public IReadOnlySet<ulong> LearnersCalledVoters { get; private set; } = new HashSet<ulong>();
 
@@ -118,7 +119,7 @@ public sealed class ClusterStore
             Adopt(document);
         }
 
-        // The database of a Go member does not tell which learners are disputed.
+        // Keep the disputed learners that were known before, because a database that comes from a Go member does not record them.
         HashSet<ulong> disputed = [.. _stored.DisputedLearners.Union(before.DisputedLearners).Except(_stored.Removed)];
         StoreDisputed(disputed);
         _stored = _stored with { DisputedLearners = disputed };
@@ -333,7 +334,10 @@ public sealed class ClusterStore
         Set(new ClusterView(_stored.ClusterId, members, removed, version, target) { DisputedLearners = disputed });
     }
 
-    /// <summary>Most databases never have this key, so they are the same as etcd's.</summary>
+    /// <summary>
+    /// Stores the set of disputed learners if it has changed. An empty set is stored by deleting the key, so most databases never
+    /// have it, and stay the same as etcd's.
+    /// </summary>
     private void StoreDisputed(HashSet<ulong> disputed)
     {
         if (disputed.SetEquals(_stored.DisputedLearners))

@@ -27,7 +27,10 @@ public sealed record ClusterView(
 
     internal ClusterMember[] Voters => [.. Sorted.Where(member => !member.IsLearner)];
 
-    /// <summary>A sample that fits into a report. Ids are hashes, so the lowest ones stay in it through many removals.</summary>
+    /// <summary>
+    /// The lowest ids of removed members: a sample that is small enough for a report to peers, which use it to recognize related
+    /// clusters. Ids are hashes, so later removals seldom displace the lowest ones.
+    /// </summary>
     internal IEnumerable<ulong> LowestRemoved => Removed.Order().Take(16);
 
     public ConfState ToConfState() => new()

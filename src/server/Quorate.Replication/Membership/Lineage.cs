@@ -9,12 +9,14 @@ namespace Quorate.Replication.Membership;
 /// with different data can share it. Members exchange their lineage beside it, and refuse members of another one.
 /// </summary>
 /// <param name="Source">
-/// What the lineage continues: a hash of the state and the options for a restore, the <paramref name="Run"/> of the last lineage
-/// that was no recovery for a recovery. It is 0 if there is none or it is unknown, which matches every source.
+/// Identifies the data that the lineage began with. For a restore, it is a hash of the restored state and the options. For a
+/// forced recovery, it is the <paramref name="Run"/> of the most recent earlier lineage that was not itself a recovery. It is 0
+/// if there is no such data or it is unknown, and 0 matches every source.
 /// </param>
 /// <param name="Run">
-/// What tells two lineages with the same source apart. The members of a founding or a restore start without talking to each
-/// other, so it is 0 until they have agreed on it through the log (<see cref="Complete"/>).
+/// A number that distinguishes lineages with the same source, such as two restores of one snapshot. The members of a new or
+/// restored cluster start without talking to each other, so it is 0 until they have agreed on it through the log (see
+/// <see cref="Complete"/>).
 /// </param>
 internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
 {
@@ -24,7 +26,7 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
         + "has that data, replace the other members (`etcdctl member replace`). Otherwise stop all members, and repeat the "
         + "restore on every host, or run `etcdutl recover` on the directory that you want";
 
-    /// <summary>They have to fit into an HTTP header.</summary>
+    /// <summary>The maximum number of <see cref="Ancestors"/>. It is small, because they are sent in an HTTP header.</summary>
     public const int MaxAncestors = 12;
 
     public static Lineage Founded { get; } = new(LineageOrigin.Founded, 0, 0);
@@ -33,8 +35,10 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     public static Lineage RestoredElsewhere { get; } = new(LineageOrigin.Restored, 0, 0);
 
     /// <summary>
-    /// The lowest member ids in the snapshot that was last restored. A snapshot does not name its cluster, but that cluster
-    /// remembers these ids for ever. The runs that recoveries have continued follow. Earlier tools recorded neither.
+    /// Numbers that identify the clusters from which this one descends. First come the lowest member ids in the snapshot that was
+    /// last restored. A snapshot does not name its cluster, but that cluster remembers these ids for ever, even after their
+    /// removal. Then comes the <see cref="Run"/> of each lineage that a forced recovery has continued. The list is empty if the
+    /// tools of etcd or of an earlier release were used.
     /// </summary>
     public IReadOnlyList<ulong> Ancestors { get; init; } = [];
 
@@ -48,7 +52,10 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     /// <summary>What a lineage has in common with all recoveries that descend from it.</summary>
     private ulong Root => Origin == LineageOrigin.Recovered ? Source : Run;
 
-    /// <summary>Every member computes the same one, so the members need not agree on it.</summary>
+    /// <summary>
+    /// Returns the lineage for a cluster that was started by etcd or an earlier release, and so has none. It depends only on the
+    /// cluster id, so all members compute the same one without communicating.
+    /// </summary>
     public static Lineage Inherited(ulong clusterId) => new(LineageOrigin.Inherited, 0, Math.Max(clusterId, 1));
 
     /// <param name="state">A digest of the restored state and of the options, which is the same for all restored members.</param>
@@ -73,6 +80,9 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
             ? new Lineage(known, first, second) { Ancestors = ParseIds(ancestors ?? "") }
             : null;
 
+    /// <summary>
+    /// Returns this lineage with its <see cref="Run"/>, which is the hash of a log entry that is the same on all members.
+    /// </summary>
     /// <param name="entry">
     /// The entry with which the first member published itself. It is committed, and its request id contains the time of that
     /// member's start.
@@ -80,15 +90,18 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     public Lineage Complete(ReadOnlySpan<byte> entry) => this with { Run = Math.Max(Hash(entry), 1) };
 
     /// <summary>
-    /// Whether this may be a forced recovery, once or repeatedly, of the cluster that has another lineage. With an unknown source
-    /// it may: members that stop in vain can be started again, but two clusters that both take writes cannot be merged.
+    /// Whether this lineage may come from one or more forced recoveries of the cluster with the lineage
+    /// <paramref name="former"/>. If the source is unknown, the answer is yes, because that is the safer mistake: members that
+    /// stop needlessly can be started again, but two clusters that both accept writes cannot be merged.
     /// </summary>
     public bool Replaces(Lineage? former) => Origin == LineageOrigin.Recovered && former is not null
         && (Source == 0 || Source == former.Root);
 
     public override string ToString() => $"{NameOf(Origin)}-{Source:x}-{Run:x}";
 
-    /// <summary>Ignores the ancestors, which some members of a lineage may not know.</summary>
+    /// <summary>
+    /// Compares origin, source and run. It ignores the ancestors, because some members of a lineage may not know them.
+    /// </summary>
     public bool Equals(Lineage? other) => (Origin, Source, Run) == (other?.Origin, other?.Source, other?.Run);
 
     public override int GetHashCode() => HashCode.Combine(Origin, Source, Run);

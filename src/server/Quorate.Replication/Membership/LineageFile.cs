@@ -4,15 +4,19 @@ using Quorate.Storage.Files;
 namespace Quorate.Replication.Membership;
 
 /// <summary>
-/// The file <c>member/history</c>. Its five lines are the lineage, the remedy and the error of a fence, the ancestors, and a
-/// checksum. Releases before 0.6.0 read the first three, and write one, two or three.
+/// The file <c>member/history</c>. Its five lines are the lineage, a remedy, an error, the lineage's ancestors, and a checksum.
+/// The remedy and the error are empty unless the member is fenced, which means that it must not start. Releases before 0.6.0 read
+/// only the first three lines, and write one, two or three.
 /// </summary>
 /// <param name="memberDirectory">The directory <c>member</c> in the data directory.</param>
 internal sealed class LineageFile(IFileSystem files, string memberDirectory)
 {
     private const string ChecksumLabel = "crc32c ";
 
-    /// <summary>Every fence has two of these, so that a damaged one is still recognized, and other text is no fence.</summary>
+    /// <summary>
+    /// Phrases by which a fence is recognized in a damaged file. The text of every fence contains at least two of them, so one is
+    /// likely to survive, while arbitrary garbage is not taken for a fence.
+    /// </summary>
     private static readonly string[] s_wordsOfFences =
         ["--force-new-cluster", "`etcdutl recover", "`etcdctl member", "second cluster", "lineage mismatch", "superseded by"];
 
@@ -32,7 +36,10 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
         return Lineage.Parse(lines.FirstOrDefault());
     }
 
-    /// <summary>Returns why the member must not start, and what lifts that; null if it may. 0.3.0 stored no error.</summary>
+    /// <summary>
+    /// Returns the stored fence: the remedy, and the error that says why the member must not start. Returns null if there is no
+    /// fence. The error is null in files of release 0.3.0, which stored only the remedy.
+    /// </summary>
     public (string Advice, string? Error)? ReadFence() => _file.Read() switch
     {
         [_, { Length: > 0 } advice, .. var rest] lines when IsIntact(lines) => (advice, rest.FirstOrDefault()),
@@ -41,7 +48,9 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
         _ => null,
     };
 
-    /// <summary>Without a remedy and an error, this lifts any fence.</summary>
+    /// <summary>
+    /// Replaces the file. With a remedy and an error, it fences the member; without them, it lifts any existing fence.
+    /// </summary>
     /// <param name="lineage">Null for a member without a lineage.</param>
     public void Write(Lineage? lineage, string advice = "", string error = "")
     {

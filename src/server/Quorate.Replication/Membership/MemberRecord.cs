@@ -3,8 +3,9 @@ using Quorate.Storage.Files;
 namespace Quorate.Replication.Membership;
 
 /// <summary>
-/// What a data directory records beside its log and its database, and what etcd ignores. Each fact stays in the file in which
-/// earlier releases read and write it, so that it holds across a rollback. docs/reference/data-directory.md describes them all.
+/// The small files that Quorate keeps in a data directory beside the log and the database. etcd ignores them. Each fact stays in
+/// the file in which earlier releases read and write it, so that it survives a rollback to such a release.
+/// docs/reference/data-directory.md describes them all.
 /// </summary>
 internal sealed class MemberRecord(IFileSystem files, string dataDirectory)
 {
@@ -14,7 +15,10 @@ internal sealed class MemberRecord(IFileSystem files, string dataDirectory)
 
     public MarkerFile Divergence => new(files, Directory, "diverged");
 
-    /// <summary>The URL, the address and a description of the cluster to which this member has given way.</summary>
+    /// <summary>
+    /// Exists if this member has stopped in favour of another cluster. It holds the URL and the address of that cluster's host,
+    /// and a description of the cluster.
+    /// </summary>
     public MarkerFile Rival => new(files, Directory, "other-cluster");
 
     /// <summary>The cluster version at the first start, and a random mark that tells this directory from earlier ones.</summary>
@@ -34,6 +38,9 @@ internal sealed class MemberRecord(IFileSystem files, string dataDirectory)
 
     public MarkerFile HadSecret => new(files, Directory, "had-cluster-secret");
 
-    /// <summary>Exists if the member has ignored v2 keys while it served. To refuse its next start would save no data.</summary>
+    /// <summary>
+    /// Exists if the member has ignored keys of the v2 API while it was serving. Its next start is then not refused because of v2
+    /// data, since that data is lost already.
+    /// </summary>
     public MarkerFile V2Loss => new(files, Directory, "v2-ignored");
 }

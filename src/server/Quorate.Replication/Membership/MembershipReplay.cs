@@ -8,10 +8,11 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Membership;
 
 /// <summary>
-/// Restores the membership of members that ran etcd up to 3.5, which keeps it in the snapshot's document and the log after it. In
-/// their databases, client URLs are missing, and after a restore with the tools of 3.4 they still list the old cluster (spec 05
-/// §7, §13.3). Roles come from Raft's configuration: after an update of its URLs, old patch releases store a learner as a voter,
-/// in the document and in the database, while their Raft keeps it a learner (spec 04 §8.6).
+/// Restores the membership in data that etcd up to 3.5 has written. These versions keep the membership in the snapshot's
+/// document, which is the JSON in the snapshot file, and in the log after it. Their databases lack the client URLs, and after a
+/// restore with the tools of 3.4 they still list the old cluster (spec 05 §7, §13.3). Whether a member is a learner is taken from
+/// Raft's configuration. The reason is that after an update of a learner's URLs, old patch releases store it as a voter in the
+/// document and in the database, while their Raft still treats it as a learner (spec 04 §8.6).
 /// </summary>
 internal static class MembershipReplay
 {
@@ -27,9 +28,10 @@ internal static class MembershipReplay
     }
 
     /// <summary>
-    /// Whether the members in the database can be trusted although the file of the last snapshot is lost. They must be those of
-    /// the log's record of that snapshot, but for later changes, and have the same roles. The records of etcd 3.4 list no
-    /// members, and old patch releases store a promoted voter as a learner, or an updated learner as a voter.
+    /// Whether the members in the database can be trusted although the file of the last snapshot is lost. The log's record of
+    /// that snapshot also lists the members. After allowing for the changes in later entries, the database must have the same
+    /// members in the same roles. That check fails for the records of etcd 3.4, which list no members, and where an old patch
+    /// release has stored a promoted voter as a learner, or an updated learner as a voter.
     /// </summary>
     /// <param name="laterEntries">The entries after the snapshot whose effects are in the database.</param>
     public static bool IsKnownWithoutDocument(ClusterView stored, WalSnapshot snapshot, IEnumerable<Entry> laterEntries)
@@ -102,7 +104,10 @@ internal static class MembershipReplay
     }
 
     /// <summary>Returns the learners of a configuration and of later entries, except those that become voters.</summary>
-    /// <param name="stored">Raft's configuration in the database. The promotions of its learners were refused.</param>
+    /// <param name="stored">
+    /// Raft's configuration in the database. If it still has a member as a learner, any promotion of that member in the entries
+    /// was refused.
+    /// </param>
     private static ulong[] NeverPromoted(ConfState configuration, IEnumerable<Entry> laterEntries, ConfState stored)
     {
         ILookup<ConfChangeType, ulong> changed = ChangedMembers(laterEntries);
@@ -116,8 +121,9 @@ internal static class MembershipReplay
         .ToLookup(change => change.Type, change => change.NodeId);
 
     /// <summary>
-    /// From 3.6 on, the database contains the whole membership, and also a storage version. But 3.5 leaves that version in a
-    /// restored database that it runs; then no member has client URLs.
+    /// Whether the database has the complete membership. It does from 3.6 on, and a stored storage version shows that. The
+    /// exception is a newer database that was restored and then run by 3.5, which leaves the storage version in place. Such a
+    /// database is recognized because no member in it has client URLs.
     /// </summary>
     private static bool HasWholeMembership(Backend backend, Snapshot? snapshot) =>
         backend.ReadMeta(MetaKeys.StorageVersion).Length > 0 && (snapshot is not { Data.Length: > 0 } || HasClientUrls(backend));
@@ -126,8 +132,9 @@ internal static class MembershipReplay
         backend.ReadAll(Buckets.Members).Any(row => row.Value.AsSpan().IndexOf("\"clientURLs\":[\""u8) >= 0);
 
     /// <summary>
-    /// The tools of 3.4 leave the old members in a newer database too. Only a restore makes a snapshot of term 1, and no member
-    /// of the new cluster has published itself in it.
+    /// Whether the database still lists the members of the cluster from before a restore. The restore tool of 3.4 leaves them
+    /// there, even in the database of a newer version. Only a restore makes a snapshot of term 1. If nothing was applied since,
+    /// no member of the new cluster has published its client URLs yet, so a member that has some must be an old one.
     /// </summary>
     private static bool HasMembersFromBeforeRestore(ClusterStore cluster, Backend backend, Snapshot? snapshot) =>
         snapshot is { Metadata.Term: 1, Data.Length: > 0 } && backend.ConsistentIndex <= snapshot.Metadata.Index

@@ -51,8 +51,9 @@ internal static class QuorumRules
     }
 
     /// <summary>
-    /// Checks that most of the voters that remain after a removal are connected. etcd does not if the member is not connected.
-    /// But a leader that has just lost its majority still logs the removal, and that member may return and commit it.
+    /// Checks that a majority of the voters that remain after a removal is connected. etcd skips this check if the member to
+    /// remove is not connected. But a leader that has just lost its majority still appends the removal, and the removed member
+    /// may return and help to commit it. The remaining voters would then have no quorum.
     /// </summary>
     public static EtcdException? CheckRemaining(ClusterView view, ulong id, Func<ulong, bool> isConnected)
     {
@@ -62,7 +63,10 @@ internal static class QuorumRules
             : null;
     }
 
-    /// <summary>Checks the other voters; the learner itself must be known to be alive.</summary>
+    /// <summary>
+    /// Checks that the cluster has a quorum after a promotion. It counts the learner as alive, so the caller must check that
+    /// separately.
+    /// </summary>
     public static EtcdException? CheckPromote(ClusterView view, Func<ulong, bool> isConnected)
     {
         ClusterMember[] voters = view.Voters;

@@ -25,7 +25,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>Whether the reporting member serves no clients, because its keys differ from those of a majority.</summary>
     internal bool HasDiverged { get; init; }
 
-    /// <summary>What the reporting member's disk can still take: null if it is not low, 0 while writes wait.</summary>
+    /// <summary>
+    /// How many more bytes the reporting member's disk can take. It is null if the disk is not low on space, and 0 while writes
+    /// wait for space.
+    /// </summary>
     internal long? SpareBytes { get; init; }
 
     /// <summary>The storage quota of the reporting member in bytes; null if it does not say.</summary>
@@ -42,8 +45,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
         || Members.Any(member => member.Id == asker && member.HasPublished);
 
     /// <summary>
-    /// Whether the reporting member has restored or recovered data that an empty member would compete with. With a new token,
-    /// the hosts of a cluster that was restored long ago may move to a new one, one at a time.
+    /// Whether an empty member must not bootstrap a new cluster, because the reporting member has restored or recovered data that
+    /// the new cluster would compete with. There is one exception: the new cluster has a different id, and the empty member's
+    /// host has already run in the restored cluster. An operator is then moving the hosts of that cluster to a new one, one at a
+    /// time.
     /// </summary>
     internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => Lineage is { IsRebuilt: true }
         && (ClusterId == clusterId || !Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(peerUrls).Any()));
@@ -52,8 +57,9 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     internal bool IsOf(ulong clusterId, Lineage? lineage) => ClusterId == clusterId && !Lineage.Differ(Lineage, lineage);
 
     /// <summary>
-    /// Whether the response is from another member than this one, whose address it has got. A member reports its contacts with
-    /// all members but itself. Go etcd does not, so nobody can tell.
+    /// Whether the response comes from some other member than the one with this id, as when that other member has taken over its
+    /// address. A member reports its contacts with all members except itself, so a contact with this id proves it. Go etcd
+    /// reports no contacts, so the result is false for it.
     /// </summary>
     internal bool IsFromPeerOf(ulong id) => Report?.Contacts.Any(contact => contact.MemberId == id) == true;
 }

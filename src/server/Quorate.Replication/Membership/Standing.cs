@@ -1,15 +1,17 @@
 namespace Quorate.Replication.Membership;
 
-/// <summary>What one member knows about another.</summary>
+/// <summary>What a member knows about the status of a member id.</summary>
 internal enum Standing
 {
-    /// <summary>It does not know the id: the other one was removed, or added by an entry that it has not applied.</summary>
+    /// <summary>The id is not listed. It may have been removed, or added by an entry that is not applied here yet.</summary>
     Unlisted,
 
-    /// <summary>The other one is a member, and is not known to have run.</summary>
+    /// <summary>The id belongs to a member that is not known to have run.</summary>
     Added,
 
-    /// <summary>The other one has published itself, so it may have voted and acknowledged entries.</summary>
+    /// <summary>
+    /// The member has published its name and client URLs, so it has run, and may have voted and acknowledged entries.
+    /// </summary>
     Started,
 
     Removed,

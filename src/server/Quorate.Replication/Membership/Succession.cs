@@ -2,20 +2,26 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 
-/// <summary>
-/// A running voter and the member that takes over its seat. For a moment both vote, and any later leader must be able to tell
-/// that from a cluster that an operator has grown. So the low 40 bits of the successor's id are a hash of the predecessor and of
-/// all voters before the promotion. Every member replicates that, and it loses its meaning with any other change of the voters.
-/// </summary>
+/// <summary>A running voter and the member that replaces it.</summary>
+/// <remarks>
+/// The successor is promoted before the predecessor is removed, so for a moment both are voters. If the leader changes then, the
+/// new leader must finish the removal, but it must not remove anybody from a cluster that an operator has enlarged on purpose.
+/// The successor's id tells the two cases apart: its low 40 bits are a hash of the predecessor's id and of the ids of all voters
+/// before the promotion. Every member knows the ids, so nothing else has to be stored. After any other change of the voters, the
+/// hash no longer matches, and the succession is void.
+/// </remarks>
 internal sealed record Succession(ClusterMember Predecessor, ClusterMember Successor)
 {
     private const ulong Mask = (1UL << 40) - 1;
 
-    /// <summary>Does not depend on the order.</summary>
+    /// <summary>Returns a hash of the ids of the voters among the members. It does not depend on their order.</summary>
     public static ulong DigestOf(IEnumerable<ClusterMember> members) =>
         members.Where(member => !member.IsLearner).Aggregate(0UL, (digest, voter) => digest ^ Mix(voter.Id));
 
-    /// <param name="fresh">An ordinary new id, whose high bits tell the attempts apart.</param>
+    /// <summary>Returns an id that marks a new member as the successor of a voter.</summary>
+    /// <param name="fresh">
+    /// An ordinary new member id. Its high bits are kept, so that repeated attempts to replace the same voter get different ids.
+    /// </param>
     public static ulong IdAfter(ClusterView view, ulong predecessor, ulong fresh) =>
         (fresh & ~Mask) | TagOf(DigestOf(view.Members.Values), predecessor);
 
@@ -28,7 +34,10 @@ internal sealed record Succession(ClusterMember Predecessor, ClusterMember Succe
         .Select(voter => PredecessorOf(view, voter.Id) is { } predecessor ? new Succession(predecessor, voter) : null)
         .FirstOrDefault(open => open is not null);
 
-    /// <summary>Whether a voter has a successor that votes, in a list from just before or after its removal.</summary>
+    /// <summary>
+    /// Whether the voter with this id has a successor that is a voter already. The list may be from just before or just after the
+    /// predecessor's removal.
+    /// </summary>
     public static bool HasSuccessor(IReadOnlyList<ClusterMember> members, ulong id) =>
         members.Any(member => !member.IsLearner && Follows(members, member.Id, id));
 

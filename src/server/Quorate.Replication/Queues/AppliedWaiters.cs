@@ -1,7 +1,8 @@
 namespace Quorate.Replication.Queues;
 
 /// <summary>
-/// Reads that wait until an index is applied. Thread-safe: a lock guards the queue and orders it with the applied index.
+/// Reads that wait until an index is applied. It is thread-safe. One lock guards both the queue and the applied index, so a read
+/// either finds its index applied already, or is in the queue when the applier reaches that index.
 /// </summary>
 internal sealed class AppliedWaiters(Completions completions)
 {

@@ -10,7 +10,10 @@ internal sealed class CommitTimes
     private (ulong Index, long Timestamp) _taken;
     private ulong _noted;
 
-    /// <summary>The member loop calls it before it hands the entries to the applier.</summary>
+    /// <summary>
+    /// Records the current time if the commit index has risen. The member loop calls this before it hands the committed entries
+    /// to the applier.
+    /// </summary>
     public void Note(ulong committed)
     {
         if (committed > _noted)

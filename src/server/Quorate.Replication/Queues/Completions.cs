@@ -9,8 +9,8 @@ namespace Quorate.Replication.Queues;
 internal sealed class Completions(bool inline)
 {
     /// <summary>
-    /// Responses of one batch to the same client leave in one write (<see cref="ThreadBatch"/>). That saves more time than
-    /// running them on several threads would.
+    /// The number of continuations that one work item of the thread pool runs. Their responses to the same client are sent in one
+    /// socket write (see <see cref="ThreadBatch"/>), which saves more time than running them on several threads would.
     /// </summary>
     private const int BatchSize = 128;
 

@@ -22,7 +22,10 @@ internal static class EntryCost
 
     public static long Of(int bytes, int keys = 0) => PerEntry + bytes + ((long)keys * PerKey);
 
-    /// <summary>Returns the number of operations of a transaction, with the longer one of each two branches.</summary>
+    /// <summary>
+    /// Returns the number of operations that a transaction may run. Of its two branches, and of those of each nested transaction,
+    /// the longer one counts.
+    /// </summary>
     public static int KeysOf(TxnRequest txn) => Math.Max(KeysOf(txn.Success), KeysOf(txn.Failure));
 
     public static ProposalKind KindOf(InternalRaftRequest request, long cost) => cost switch
@@ -44,7 +47,9 @@ internal static class EntryCost
         return keys;
     }
 
-    /// <summary>Such a put writes the stored value again.</summary>
+    /// <summary>
+    /// A put with ignore_value writes the stored value again, so the size of the request does not bound its cost.
+    /// </summary>
     private static bool IsOpenEnded(PutRequest? put) => put is { IgnoreValue: true };
 
     private static bool IsOpenEnded(DeleteRangeRequest? delete) => delete is { RangeEnd.IsEmpty: false };

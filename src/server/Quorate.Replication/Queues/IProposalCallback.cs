@@ -7,7 +7,8 @@ namespace Quorate.Server.Replication;
 public interface IProposalCallback
 {
     /// <summary>
-    /// Whether the caller has stopped waiting. The member's loop asks at each tick, which saves the call a token and a timer.
+    /// Whether the caller has stopped waiting. The member loop polls this at each tick, so the call needs neither a cancellation
+    /// token nor a timer.
     /// </summary>
     bool IsCancelled => false;
 

@@ -26,8 +26,8 @@ internal sealed class Inbox
     public WorkQueue<PendingProposal> ConfigurationProposals { get; } = new();
 
     /// <summary>
-    /// Whether entries or proposals wait until the applier has finished earlier ones, so that the applier has to wake the
-    /// reader. The reader looks for events after it has set this.
+    /// Whether the member loop holds back entries or proposals until the applier has finished earlier ones. The applier must then
+    /// wake the loop when it reports progress. The loop checks for events after it has set this, so no report is missed.
     /// </summary>
     public bool AwaitsApplied
     {
@@ -35,7 +35,7 @@ internal sealed class Inbox
         set => Interlocked.Exchange(ref _awaitsApplied, value);
     }
 
-    /// <param name="wake">False if the event can wait for the reader's next step.</param>
+    /// <param name="wake">False if the event can wait until the member loop runs for another reason.</param>
     public void Post(LoopEvent loopEvent, bool wake = true)
     {
         _events.Enqueue(loopEvent);
@@ -45,12 +45,14 @@ internal sealed class Inbox
         }
     }
 
-    /// <summary>Reports applied entries, and wakes the reader if it waits for them.</summary>
+    /// <summary>Reports applied entries, and wakes the member loop if the report is urgent or the loop waits for it.</summary>
     public void PostApplied(ulong index, AppliedBatch batch, bool isUrgent)
     {
         _events.Enqueue(new LoopEvent(LoopEventKind.Applied, index, batch));
 
-        // Either the reader finds the event, or this thread finds that it waits.
+        // This thread queues the event and then reads AwaitsApplied; the member loop sets AwaitsApplied and then reads the queue.
+        // With a full fence on both sides, at least one of them sees the other's write. Without it, the loop could sleep until
+        // its next tick although the event is there.
         Interlocked.MemoryBarrier();
         if (isUrgent || AwaitsApplied)
         {

@@ -18,7 +18,9 @@ internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
     /// <summary>When the call was made, as a timestamp of the member's clock.</summary>
     public required long Started { get; init; }
 
-    /// <summary>Polled by the loop: a registration would cost more than the rest of the call.</summary>
+    /// <summary>
+    /// The caller's token. The member loop polls it, because registering a callback would cost more than the rest of the call.
+    /// </summary>
     public required CancellationToken Cancellation { get; init; }
 
     /// <summary>The call of a client that this belongs to; null if there is none.</summary>

@@ -34,7 +34,10 @@ internal sealed class PendingProposal : PendingCall
     /// <summary>Propose only while this member leads in this term. With 0, propose in any term, through any leader.</summary>
     public ulong OnlyInTerm { get; init; }
 
-    /// <summary>For a configuration change on which the leader has decided: whether its reasons still hold.</summary>
+    /// <summary>
+    /// For a configuration change that the leader makes by itself: returns whether the reasons for the change still hold. It is
+    /// asked just before the change is appended. Null for all other proposals.
+    /// </summary>
     public Func<bool>? Holds { get; init; }
 
     /// <summary>Whether the raft core has accepted it. From then on its outcome is unknown until it is applied.</summary>
@@ -43,10 +46,20 @@ internal sealed class PendingProposal : PendingCall
     /// <summary>The term in which the raft core accepted it. Leaders of later terms may not have received the entry.</summary>
     public ulong ProposedInTerm { get; set; }
 
-    /// <summary>Whether it can be committed only in <see cref="ProposedInTerm"/>, and the applier would notice that.</summary>
+    /// <summary>
+    /// Whether the proposal may be repeated if it has not been applied when a later term begins. That requires that only the
+    /// leader of <see cref="ProposedInTerm"/> can append it, and that no received snapshot may have hidden its entry from the
+    /// applier.
+    /// </summary>
     public bool IsBoundToTerm { get; set; }
 
-    /// <summary>An error is not short, because it is thrown.</summary>
+    /// <summary>
+    /// True for a small, successful response to a caller that handles it quickly. An error does not qualify, because it is
+    /// delivered by throwing an exception, which is slow.
+    /// </summary>
     public override bool IsShort => Call is { RespondsQuickly: true } && !HasFailed
         && (Response is not IMessage answer || answer.CalculateSize() <= Small);
+
+    /// <summary>Whether <see cref="OnlyInTerm"/> and <see cref="IsBoundToTerm"/> allow its entry to have a term.</summary>
+    public bool MayHaveTerm(ulong term) => (OnlyInTerm == 0 || term == OnlyInTerm) && (!IsBoundToTerm || term == ProposedInTerm);
 }

@@ -9,7 +9,10 @@ internal sealed class PendingRead : PendingCall
     /// <summary>Whether the read only asks which leases still exist. A leader then does not wait for its applier.</summary>
     public bool IsForLeases { get; init; }
 
-    /// <summary>For such a read, the leases whose revocation is committed but may be unapplied; null for none.</summary>
+    /// <summary>
+    /// If <see cref="IsForLeases"/> is set: the leases whose revocation is committed but may not be applied yet. Null if the read
+    /// has waited for the applier after all.
+    /// </summary>
     public HashSet<long>? Revoked { get; set; }
 
     /// <summary>Timestamp at which the index to wait for was known. Since then, the read waits only for the applier.</summary>

@@ -1,6 +1,9 @@
 namespace Quorate.Replication.Queues;
 
-/// <summary>Proposals of one caller and one kind enter the log in order. They do not wait behind those of another kind.</summary>
+/// <summary>
+/// Classifies proposals by their origin and cost. Proposals of the same caller and kind enter the log in order, but they do not
+/// wait behind that caller's proposals of another kind.
+/// </summary>
 internal enum ProposalKind
 {
     /// <summary>A request of the member itself, such as an alarm or a checkpoint of leases.</summary>
@@ -15,6 +18,8 @@ internal enum ProposalKind
 
     Large,
 
-    /// <summary>Its size says nothing about the time that applying it takes, as with the deletion of a range.</summary>
+    /// <summary>
+    /// A request whose size says nothing about the time that applying it takes, such as the deletion of a range.
+    /// </summary>
     OpenEnded,
 }

@@ -12,7 +12,9 @@ internal sealed class ProposalTable
 
     private int _count;
 
-    /// <summary>Counted apart, because the dictionary takes all its locks to count.</summary>
+    /// <summary>
+    /// The number of proposals. It is kept in a separate counter, because the dictionary takes all its locks to count.
+    /// </summary>
     public int Count => Volatile.Read(ref _count);
 
     public void Add(PendingProposal proposal)

@@ -3,8 +3,9 @@ using System.Diagnostics.CodeAnalysis;
 namespace Quorate.Replication.Queues;
 
 /// <summary>
-/// A thread-safe queue whose first item can be looked at. A <c>ConcurrentQueue</c> does not release its items after that: they
-/// stay in a chain of segments that survives the next garbage collection, with everything that they refer to.
+/// A thread-safe queue that supports peeking at its first item. <c>ConcurrentQueue</c> is unsuitable for that: after a peek, it
+/// no longer clears the slots of dequeued items. They stay in a chain of segments that survives the next garbage collection, with
+/// everything that they refer to.
 /// </summary>
 internal sealed class WorkQueue<T>
 {

@@ -16,8 +16,8 @@ namespace Quorate.Replication.Queues;
 internal abstract class Worker
 {
     /// <summary>
-    /// In milliseconds. If a caller's step makes timed work due earlier by no more than this, the sleeping thread is not woken
-    /// for it: timers are not more accurate.
+    /// A tolerance in milliseconds. A step that ran on another thread may make timed work due earlier than the loop's own thread
+    /// planned to wake. That thread is woken only if the difference exceeds this, because timers are no more accurate.
     /// </summary>
     private const long Slack = 2;
 
@@ -31,7 +31,7 @@ internal abstract class Worker
     /// <summary>When the present step began, by <see cref="Environment.TickCount64"/>; 0 while the loop sleeps.</summary>
     private long _stepBegan;
 
-    /// <summary>In a step without a thread, tells whether the loop may continue; otherwise null.</summary>
+    /// <summary>While the simulator runs a step: the predicate that says whether the loop may continue. Otherwise null.</summary>
     private Predicate<string>? _mayRun;
 
     private long _steps;

@@ -3,14 +3,26 @@ using Quorate.Protocol;
 
 namespace Quorate.Replication.Requests;
 
-/// <summary>Logs the remaining time of long leases for the next leader, and clears it at a renewal (spec 02 §11.3).</summary>
+/// <summary>
+/// Writes the remaining time of long leases to the Raft log, so that the next leader does not start their TTL anew. A renewal
+/// clears this checkpoint (spec 02 §11.3).
+/// </summary>
+/// <remarks>
+/// A renewal is acknowledged only when no checkpoint from before it can remain in force. Otherwise the next leader would take the
+/// shorter time of that checkpoint, and end the lease while its holder relies on the renewal. So if the lease has a checkpoint,
+/// or one may be on its way, the renewal waits until an entry that clears it has been applied. All these entries are restricted
+/// to the leader's term, so none can arrive late through another leader.
+/// </remarks>
 internal sealed class LeaseCheckpoints(MemberContext local, Lessor leases, Proposer proposer)
 {
     private const int MaxInEntry = 1000;
 
     private readonly TimeSpan _interval = local.Options.LeaseCheckpointInterval;
 
-    /// <summary>Makes a checkpoint from before a renewal enter the log before the entry that clears it.</summary>
+    /// <summary>
+    /// Held from reading the remaining times until their checkpoint is queued, and while a clearing entry is queued. So a
+    /// checkpoint with times from before a renewal always enters the log before the entry that clears it.
+    /// </summary>
     private readonly Lock _lock = new();
 
     private (ulong Term, Task<bool>? IsApplied) _newest;
@@ -40,7 +52,8 @@ internal sealed class LeaseCheckpoints(MemberContext local, Lessor leases, Propo
     {
         lock (_lock)
         {
-            // A checkpoint may be in flight. Before the first of a term, peers may have one that this member lost in a restart.
+            // The local state may not show every checkpoint. The newest one may not be applied yet. And until this leader has
+            // applied one of its own term, other members may remember a checkpoint that this member has lost in a restart.
             bool isInDoubt = local.Options.LeaseCheckpoint && ttl > _interval.TotalSeconds
                 && !(_newest.Term == term && _newest.IsApplied is { IsCompletedSuccessfully: true, Result: true });
             return isInDoubt || leases.HasCheckpoint(id);

@@ -8,6 +8,14 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Renews and reads leases on the leader; other members forward the requests to it (spec 02 §11, 04 §4.6).</summary>
+/// <remarks>
+/// An acknowledged renewal promises that the lease does not expire for its TTL, counted from when the client sent the request.
+/// Renewals are not written to the log, so three things must ensure that. First, the leader confirms with a quorum, after the
+/// request has arrived, that it still leads. Any later leader is then elected after the request, and starts the TTL anew. A
+/// deposed leader that skipped this step would confirm a lease that its successor may already have revoked. Second, a lease that
+/// has expired on this leader is never renewed, because its revocation may be on its way. Third, <see cref="LeaseCheckpoints"/>
+/// clears any checkpoint from which a later leader would take a shorter time.
+/// </remarks>
 internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseCheckpoints checkpoints, ReadBarrier reads)
 {
     public const string RenewPath = "/leases";
@@ -21,7 +29,9 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     private readonly LeaderLocator _leader = new(local);
     private readonly RenewalForwarder _forwarder = new(local);
 
-    /// <summary>Each renewal outside a batch takes a connection to the leader.</summary>
+    /// <summary>
+    /// Limits the renewals that are forwarded one by one, because each of them occupies a connection to the leader.
+    /// </summary>
     private readonly SlowStart _connections = new(local.Options.Time, local.ContinuationOptions);
 
     public async Task<long> RenewAsync(long id, ICall? call, CancellationToken cancellation)
@@ -49,7 +59,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     {
         ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();
 
-        // Renew on arrival too, so that the lease does not expire during the wait. An unknown one may have an unapplied grant.
+        // Renew before the wait for the quorum as well as after it, so that the lease does not expire during the wait. If the
+        // lease is unknown, its grant may be committed but not applied, so the wait must include the applier.
         bool isKnown = leases.IsPrimary && leases.Renew(id, out _) is not null;
         if (await ConfirmAsync(mustApply: !isKnown, cancellation).ConfigureAwait(false) is { } revoked && revoked.Contains(id))
         {
@@ -146,7 +157,10 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
     }
 
-    /// <summary>Runs a call here or on the leader, and retries it while leaders change. Null is an unknown lease.</summary>
+    /// <summary>
+    /// Runs a call locally if this member is the leader, and otherwise forwards it to the leader. It retries while leaders
+    /// change. The result is null if the lease is unknown.
+    /// </summary>
     private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere,
         Func<ClusterMember, CancellationToken, Task<byte[]?>> post, Func<byte[], T> decode, CancellationToken cancellation)
     {

@@ -102,7 +102,11 @@ internal sealed class MembershipCheck(MemberContext local)
             ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
 
-    /// <summary>A second voter that cannot call the first leaves no quorum with which to correct the URL.</summary>
+    /// <summary>
+    /// Refuses to add a second voter on another host while the cluster stores a loopback peer URL for this member, the only
+    /// voter. The new member could not reach that URL. Two voters need each other for a quorum, so the URL could then no longer
+    /// be corrected.
+    /// </summary>
     private EtcdException? CheckOwnUrl(ClusterView view, ClusterMember added) =>
         _options.StrictReconfigCheck && view.Voters is [var own] && own.Id == local.Id && own.PeerUrls.AreOnLoopback()
         && !_options.PeerUrls.AreOnLoopback() && !added.PeerUrls.AreOnLoopback()
@@ -114,7 +118,8 @@ internal sealed class MembershipCheck(MemberContext local)
     private static string HostOf(string url) => url[..Math.Max(url.LastIndexOf(':'), 0)];
 
     /// <summary>
-    /// Checks a rule with the voters that respond now. One that is suspended or waits for free space still counts as connected.
+    /// Checks a quorum rule against the voters that answer a request now and have disk space. The state of the connections is not
+    /// enough: a member that is suspended, or that waits for disk space, still counts as connected.
     /// </summary>
     /// <param name="answered">The members that need not be asked.</param>
     private async Task<EtcdException?> AskVotersAsync(string change, string requested, HashSet<ulong> answered,
@@ -138,7 +143,10 @@ internal sealed class MembershipCheck(MemberContext local)
         return null;
     }
 
-    /// <summary>Logs the refusal of a change, and returns it with the members at fault; null if there is no refusal.</summary>
+    /// <summary>
+    /// Logs the refusal of a change, and returns it with advice that names the members which caused it. Returns null if there is
+    /// no refusal.
+    /// </summary>
     private EtcdException? Refused(string change, string requested, EtcdException? refusal, Func<ulong, bool>? answers = null)
     {
         if (refusal is null)

@@ -56,7 +56,9 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     /// </summary>
     public async Task UpdateAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation)
     {
-        // A voter stays one. Waiting would prevent the update of a member that cannot catch up because its URL is wrong.
+        // The request must carry the member's current learner flag, so catch up first, unless the member is known to be a voter:
+        // a voter never becomes a learner again. Waiting in that case too would prevent the update of a member that cannot catch
+        // up because its URL is wrong.
         if (local.Cluster.Members.GetValueOrDefault(id) is not { IsLearner: false })
         {
             await _promotion.CatchUpWithGoLeaderAsync(cancellation).ConfigureAwait(false);

@@ -17,7 +17,10 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 
     private const string Updated = "its URLs were updated, so old patch releases of etcd take it for a voter";
 
-    /// <summary>Applies etcd's rule. A learner that has died still passes it for a long time.</summary>
+    /// <summary>
+    /// Refuses a learner that has less than <see cref="ReadyShare"/> of the leader's log, as etcd does. This check alone is not
+    /// enough, because a learner that has died still passes it for a long time.
+    /// </summary>
     public static EtcdException? CheckShare(RaftNode node, ulong learner)
     {
         RaftStatus status = node.Status();
@@ -42,8 +45,9 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
         LearnerOf(view, id) is { } learner && view.DisputedLearners.Contains(id) ? Disputed("promote", learner, Updated) : null;
 
     /// <summary>
-    /// Refuses a further learner while one is disputed. The members would count the learners differently, so only some would
-    /// add it.
+    /// Refuses to add a learner while an existing one is disputed, which means that old patch releases of etcd take it for a
+    /// voter. The members would count different numbers of learners against the limit, so only some of them would add the new
+    /// one.
     /// </summary>
     public static EtcdException? CheckNoneDisputed(ClusterView view) =>
         view.Sorted.FirstOrDefault(each => each.IsLearner && view.DisputedLearners.Contains(each.Id)) is { } learner
@@ -106,7 +110,10 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             + "that runs Quorate, and try again",
     };
 
-    /// <summary>Only Quorate announces that it honours the terms of proposals.</summary>
+    /// <summary>
+    /// Whether a peer may run Go etcd. Only Quorate announces that it honours the terms of proposals, so any peer that has not
+    /// announced this may.
+    /// </summary>
     private bool MayRunGo(ulong id) => id != local.Id && !local.Transport.HonoursProposalTerms(id);
 
     /// <summary>
@@ -156,7 +163,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             ? Disputed("promote", learner, $"member {objector.HexId} takes it for a voter since its URLs were updated")
             : null;
 
-        // A joining Go member lists all members as voters until it has caught up. Its own client URLs come after that.
+        // A Go member that is joining lists all members as voters until it has caught up. It publishes its own client URLs only
+        // after that, so its answer counts only if it contains them.
         bool Objects(PeerAnswer peer) => peer is { IsOurs: true, Cluster: { } answer }
             && answer.Members.Any(each => each.Id == peer.Member.Id && each.HasPublished)
             && answer.Members.Any(each => each.Id == id && !each.IsLearner);

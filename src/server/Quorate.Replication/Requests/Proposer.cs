@@ -41,7 +41,9 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     public ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         ProposeRaw(id, data, EntryType.Normal, cancellation);
 
-    /// <param name="holds">If it is given, the change is proposed only while this member leads, and this is true.</param>
+    /// <param name="holds">
+    /// If not null, the change is proposed only if this member is the leader and the function still returns true at that moment.
+    /// </param>
     public async Task ProposeChangeAsync(ConfChangeType type, ulong target, ReadOnlyMemory<byte> context,
         CancellationToken cancellation, Func<bool>? holds = null)
     {
@@ -112,7 +114,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
         if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))
         {
-            // Members of etcd would take the substitutes for another name, and 3.7 cannot read the original.
+            // Invalid UTF-8 in a name is represented here by substitute characters. If the entry had those, members of etcd would
+            // take them for a different name. If it had the original bytes, etcd 3.7 could not parse it.
             throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of a user or role is not valid UTF-8");
         }
 

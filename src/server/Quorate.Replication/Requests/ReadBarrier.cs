@@ -7,6 +7,13 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Lets callers wait until the local state is recent enough for a read. Any thread may use it.</summary>
+/// <remarks>
+/// A read is linearizable if the state that it sees has every write that was acknowledged, by any member, before the read began.
+/// Such a write was committed by then, so the index that the <see cref="ReadIndexBatcher"/> gets from the leader covers it. The
+/// barrier completes when this member has applied that index. The member's own commit index would not do, because a follower or a
+/// deposed leader may not know of the latest commits. Only the sole member of a cluster can skip the request;
+/// <see cref="Leadership"/> explains why.
+/// </remarks>
 internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 {
     /// <summary>
@@ -27,11 +34,17 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     public ValueTask<object> Begin(ICall? call, CancellationToken cancellation) =>
         Enqueue(null, false, call, cancellation)?.Result ?? default;
 
-    /// <summary>The same, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if applying takes over a second.</summary>
+    /// <summary>
+    /// Like <see cref="WaitAsync"/>, but throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> if the wait for the applier
+    /// takes more than a second.
+    /// </summary>
     public ValueTask WaitBrieflyAsync(CancellationToken cancellation) =>
         Enqueue(s_applyLimit, false, null, cancellation)?.Done ?? default;
 
-    /// <summary>The same, but a leader does not wait for its applier. Returns <see cref="PendingRead.Revoked"/>.</summary>
+    /// <summary>
+    /// Like <see cref="WaitBrieflyAsync"/>, but a leader only confirms its leadership and does not wait for its applier. It
+    /// returns the leases whose revocation is committed but may not be applied; null if there was nothing to wait for.
+    /// </summary>
     public async ValueTask<HashSet<long>?> FindRevokedLeasesAsync(CancellationToken cancellation)
     {
         PendingRead? read = Enqueue(s_applyLimit, true, null, cancellation);
@@ -42,12 +55,14 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
 
     /// <summary>
-    /// Waits until everything committed so far is applied. Throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one
-    /// second.
+    /// Waits until this member has applied all entries that it knows to be committed. It does not ask the leader. Throws
+    /// <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one second.
     /// </summary>
     public Task CatchUpAsync(CancellationToken cancellation) => WaitAppliedAsync(_state.Committed, s_applyLimit, cancellation);
 
-    /// <summary>Returns null if the local state can be read at once.</summary>
+    /// <summary>
+    /// Queues a read for the next ReadIndex request. Returns null instead if the local state can be read at once.
+    /// </summary>
     private PendingRead? Enqueue(TimeSpan? applyLimit, bool isForLeases, ICall? call, CancellationToken cancellation)
     {
         if (_state.CanReadLocally)

@@ -12,7 +12,10 @@ internal static class RenewalBatch
 
     public const int MaxLeases = 4096;
 
-    /// <summary>In place of a TTL: the lease needs a request of its own, because its outcome may wait for a disk.</summary>
+    /// <summary>
+    /// Sent instead of a TTL if the lease must be renewed by a request of its own. Its outcome may have to wait for a disk, which
+    /// must not delay the rest of the batch.
+    /// </summary>
     public const long Undecided = 0;
 
     public static byte[] Encode(ReadOnlySpan<long> numbers)

@@ -9,7 +9,10 @@ namespace Quorate.Replication.Requests;
 /// </summary>
 internal sealed class RenewalForwarder(MemberContext local)
 {
-    /// <summary>More than one, so that a stuck connection does not stop all renewals.</summary>
+    /// <summary>
+    /// The number of batches that may be in flight at once. It is more than one, so that a stuck connection does not stop all
+    /// renewals.
+    /// </summary>
     private const int MaxSenders = 2;
 
     private readonly LeaderLocator _leader = new(local);
@@ -18,7 +21,10 @@ internal sealed class RenewalForwarder(MemberContext local)
     private int _senders;
     private ulong _termWithoutBatches;
 
-    /// <summary>False on the leader, and once the leader has turned out to run etcd or an older release.</summary>
+    /// <summary>
+    /// Whether renewals can be forwarded in batches. They cannot if this member is the leader or is stopping, or if the leader of
+    /// this term has turned out not to support batches, like etcd and older releases of Quorate.
+    /// </summary>
     public bool IsAvailable =>
         !local.IsLeader && !local.Ending.IsCancellationRequested && Volatile.Read(ref _termWithoutBatches) != local.State.Term;
 

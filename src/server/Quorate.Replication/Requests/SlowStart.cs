@@ -11,12 +11,17 @@ internal sealed class SlowStart(TimeProvider time, TaskCreationOptions continuat
 {
     private const int InitialLimit = 8;
 
-    /// <summary>It leaves enough connections for other requests.</summary>
+    /// <summary>
+    /// The highest value to which the limit grows. It leaves enough connections to the peer for other requests.
+    /// </summary>
     private const int MaxLimit = 256;
 
     private const int RequestsPerStep = 16;
 
-    /// <summary>After this time, the pool has closed the connections that were not needed.</summary>
+    /// <summary>
+    /// If the limit has not been reached for this long, it starts low again, because the connection pool has closed its idle
+    /// connections by then.
+    /// </summary>
     private static readonly TimeSpan s_idleTime = TimeSpan.FromSeconds(4);
 
     private readonly Lock _lock = new();

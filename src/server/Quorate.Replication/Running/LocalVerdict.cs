@@ -8,10 +8,14 @@ namespace Quorate.Replication.Running;
 /// <summary>Judges the cluster by one member's connections, leader and alarms, and the last reports of its peers.</summary>
 internal static class LocalVerdict
 {
-    /// <summary>The report has to fit into an HTTP header.</summary>
+    /// <summary>
+    /// Connection errors are cut to this many characters, because the whole report has to fit into an HTTP header.
+    /// </summary>
     private const int MaxErrorLength = 160;
 
-    /// <summary>Automatic compaction runs at least hourly.</summary>
+    /// <summary>
+    /// If nothing was compacted for this long, automatic compaction is taken to be off, because it runs at least hourly.
+    /// </summary>
     private static readonly TimeSpan s_longWithoutCompaction = TimeSpan.FromHours(2);
 
     public static ClusterVerdict Of(MemberContext local, ReplicatedState stores, IReadOnlyList<Stall> stalls)
@@ -30,7 +34,9 @@ internal static class LocalVerdict
             }.With(member.Id == local.Id ? Report(local, stores, stalls) : local.PeerReports.ReportOf(member.Id));
     }
 
-    /// <summary>Returns what this member knows at first hand.</summary>
+    /// <summary>
+    /// Returns this member's report about itself and its own connections, from which peers and clients compute their verdicts.
+    /// </summary>
     public static ContactListResponse Report(MemberContext local, ReplicatedState stores, IReadOnlyList<Stall> stalls) => new()
     {
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,

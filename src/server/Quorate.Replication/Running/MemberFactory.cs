@@ -20,7 +20,10 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
     private readonly MemberLog _log = new(given.Log);
     private Bootstrapped? _opened;
 
-    /// <summary>Settings that depend on the data may be changed between the two steps.</summary>
+    /// <summary>
+    /// The options of the member. The caller may change those that depend on the stored data after <see cref="OpenAsync"/> and
+    /// before <see cref="CreateAsync"/>.
+    /// </summary>
     public MemberOptions Options { get; set; } = given with
     {
         Files = new ReservingFileSystem(given.Files,
@@ -65,7 +68,8 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         }
         catch (StorageException error)
         {
-            // The start did not check all pages first. Without the stored index it does, and replaces a damaged database.
+            // A start with a stored key index does not check all pages of the database, so it meets damage only here. Delete that
+            // index and start again: the second attempt checks every page, and replaces a damaged database.
             Dispose();
             if (!Backend.DeleteStoredIndex(Options.Files, Options.StoredIndexPath))
             {

@@ -33,7 +33,11 @@ internal sealed class MemberParts
         };
         var applier = new Applier(local, stores, committer, start);
 
-        var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time) { Log = local.Log };
+        var batcher = new ReadIndexBatcher(node, ids, local.Queues.Waiters, options.Time)
+        {
+            Log = local.Log,
+            ChecksAllInvariants = options.ChecksAllInvariants,
+        };
         Reads = new ReadBarrier(local, batcher);
         Proposer = new Proposer(local, ids, new ProposalRules(local, stores), Reads, stores);
 
@@ -58,7 +62,7 @@ internal sealed class MemberParts
         DivergenceCheck = new DivergenceCheck(local, stores, Reads);
         DivergenceCheck.Recall();
 
-        // By these events, a part reaches one that was created after it.
+        // A part cannot be given another part that is created after it, so such connections are made here, through callbacks.
         local.Lifetime.Close = CloseAsync;
         local.Disk.Filled += NoSpaceAlarm.CheckDisk;
         TickTasks.Ticked += new HandoverCompletion(local, seats).Tick;
@@ -121,7 +125,8 @@ internal sealed class MemberParts
         TickTasks.Start();
         if (Local.Cluster.Removed.Contains(Local.Id))
         {
-            // The member stopped before the others knew of its removal.
+            // This member applied its own removal in an earlier run, and may have stopped before the others knew of it. So it
+            // keeps answering them until they do, and then ends.
             Removal.BeginEnd(TimeSpan.Zero);
         }
 
@@ -165,8 +170,9 @@ internal sealed class MemberParts
         };
         var node = new RaftNode(raft, start.HardState, start.Entries, start.Configuration);
 
-        // Another version may have applied the entries so far, with other effects than they would have now. Without the first
-        // entry, this member sends new members its state instead of its log.
+        // Another version may have applied the existing entries, with other effects than they would have now. A new member that
+        // replayed them could then differ from this one. Dropping the first entry from memory forces this member, as a leader, to
+        // send new members a snapshot instead of the log.
         node.LogEntries.Compact(Math.Min(start.Applied, 1));
         return node;
     }

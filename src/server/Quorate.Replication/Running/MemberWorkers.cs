@@ -104,7 +104,8 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
     {
         if (failure is null)
         {
-            // Keep this order: the database must not be ahead of the log.
+            // Sync the log first, and commit the database afterwards. A member whose database is ahead of its log refuses to
+            // start.
             writer.Finish();
             committer.Finish();
             applier.Finish();

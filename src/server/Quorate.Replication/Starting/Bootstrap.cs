@@ -92,7 +92,10 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
         Create(snapshots, own, remote.ClusterId, remote.Lineage).Joining(remote);
 
-    /// <summary>Stores the lineage before the log: with the log, the directory counts as that of a member.</summary>
+    /// <summary>
+    /// Creates the files of a new member. The lineage is stored before the log is created, because a directory with a log counts
+    /// as an existing member, and a crash in between must not leave one without its lineage.
+    /// </summary>
     private Bootstrapped Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, Lineage? lineage)
     {
         Backend backend = _database.OpenFirst();
@@ -116,7 +119,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         };
     }
 
-    /// <summary>Continues from the log. If the database is lost, first takes that of another member.</summary>
+    /// <summary>
+    /// Restarts the member from its log. If its database is damaged or missing, this first fetches a copy from another member.
+    /// </summary>
     private async Task<Bootstrapped> RestartAsync(SnapshotFiles snapshots, CancellationToken cancellation)
     {
         try
@@ -199,7 +204,8 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
 
         if (start.Term == 1 && entries.Count == 0 && _lineage.Read() is null)
         {
-            // The log is a restored snapshot, and nothing else yet.
+            // Only a restore makes a snapshot of term 1 without entries after it. Since there is no lineage, a tool that knows no
+            // lineages has restored this directory.
             _lineage.Write(Lineage.RestoredElsewhere);
         }
 

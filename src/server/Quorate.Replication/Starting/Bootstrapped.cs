@@ -36,7 +36,10 @@ internal sealed record Bootstrapped
 
     public ulong SnapshotIndex { get; init; }
 
-    /// <summary>The size of the entries after that snapshot which the database already has.</summary>
+    /// <summary>
+    /// The size in bytes of the entries between <see cref="SnapshotIndex"/> and <see cref="Applied"/>. They count towards the
+    /// next snapshot.
+    /// </summary>
     public long AppliedBytes { get; init; }
 
     /// <summary>Members that peers have reported to a joining member, which has no log yet.</summary>
@@ -47,7 +50,10 @@ internal sealed record Bootstrapped
 
     public IReadOnlyList<string> StoredPeerUrls => Cluster.View.Members.GetValueOrDefault(Id)?.PeerUrls ?? [];
 
-    /// <summary>Writes those first entries of a new cluster that the log lacks.</summary>
+    /// <summary>
+    /// Writes the initial entries of a new cluster, one for each member, and returns the state with them. Entries that an
+    /// interrupted first start has already written are checked and kept.
+    /// </summary>
     public Bootstrapped Forming(IReadOnlyList<ClusterMember> members)
     {
         (HardState state, Entry[] entries) = FirstEntries.Of(members);

@@ -21,7 +21,8 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
                 options.UnsafeNoSync ? null : options.StoredIndexPath);
             if (options.BootstrapDefragThresholdBytes > 0)
             {
-                // How much space is free is known only after the check.
+                // The amount of free space in the database is known only when all its pages have been checked, so finish that
+                // check now.
                 while (backend.HasUncheckedPages)
                 {
                     backend.CheckPages(Backend.PagesInStep);

@@ -164,7 +164,7 @@ public sealed record DirectoryReport
         }
         catch (Exception error) when (error is StorageException or FormatException or FileNotFoundException)
         {
-            // If the database is at fault, it fails again below.
+            // Assume that the log is damaged. If it was the database, opening it again below throws the error to the caller.
             damage = error.Message;
         }
 
@@ -188,7 +188,10 @@ public sealed record DirectoryReport
     private static Backend Open(IFileSystem databases, string path) =>
         Backend.Open(databases, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
 
-    /// <param name="before">The snapshot before the entries, and whether the two have all changes of the membership.</param>
+    /// <param name="before">
+    /// The snapshot that precedes the log's entries, if any, and whether that snapshot and the entries together contain every
+    /// change of the membership.
+    /// </param>
     internal static DirectoryReport Of(string path, Backend backend, WalSnapshot start, WalContents contents,
         (Snapshot? Snapshot, bool IsComplete) before)
     {

@@ -5,9 +5,11 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Starting;
 
 /// <summary>
-/// The stored reasons why a member must not vote or serve. A service manager restarts it at once, and by then the peer that had
-/// the evidence may be down. They are where earlier releases look for them, so they also hold after a rollback: a reason not to
-/// start follows the first line of <c>member/history</c>, and a reason not to serve clients is in <c>member/diverged</c>.
+/// Stores and checks fences. A fence is a reason, recorded in the data directory, why a member must not start or must not serve
+/// clients. It has to be on disk, because a service manager restarts a failed member at once, and the peer that revealed the
+/// problem may be down by then. Fences are kept where earlier releases look for them, so they also hold after a rollback: a
+/// reason not to start follows the first line of <c>member/history</c>, and a reason not to serve clients is in
+/// <c>member/diverged</c>.
 /// </summary>
 internal sealed class Fences(MemberOptions options, MemberLog log)
 {
@@ -50,19 +52,24 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         return null;
     }
 
-    /// <summary>On a full disk, an empty file may still fit, and it is a fence too.</summary>
+    /// <summary>
+    /// Records that this member has diverged, and returns whether that succeeded. It first creates an empty file, which may still
+    /// fit on a full disk and already counts as a fence, and then adds the reason.
+    /// </summary>
     public bool TryStoreDivergence(string reason) => (_diverged.Exists || log.TryStore(NotStored, () => _diverged.Write()))
         && log.TryStore(NotStored, () => _diverged.Write(reason));
 
     /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
     public void StoreFailure(MemberContext local, ulong leader)
     {
-        // A Go leader names no lineage. One that slept through a restore would fence all restored members.
+        // A leader's claim that this member has lost entries is proof only if both have the same lineage. A Go leader does not
+        // tell its lineage. If it had missed a restore, it would still lead the old cluster, and its claims would fence all
+        // restored members.
         bool isProven = local.Lineage is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch
         {
-            // With --join, a member that has applied nothing discards its log and takes a new id.
+            // A member with --join that has applied nothing needs no fence, because it discards its log and joins with a new id.
             RaftFatalException { LogLacksEntries: true } when isProven && !(options.UsesJoin && local.AppliedIndex == 0)
                 => Refusals.DescribeLostEntries(local.Id, options),
             BootstrapException { IsSecondCluster: true } refusal => refusal.Advice,

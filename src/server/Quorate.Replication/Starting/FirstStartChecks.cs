@@ -62,7 +62,10 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             };
     }
 
-    /// <summary>The first member that reaches its quota stops the writes of all, even if it is a learner.</summary>
+    /// <summary>
+    /// Warns if this member has a lower quota than the rest of the cluster. The first member that reaches its quota raises an
+    /// alarm that stops all writes, even if it is only a learner.
+    /// </summary>
     public void WarnOfLowerQuota(RemoteCluster[] answers)
     {
         long own = Quota.Of(options.QuotaBackendBytes);
@@ -87,7 +90,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>
-    /// Returns the clusters that the members report, in the order of their URLs. It waits for slow ones only if it needs them.
+    /// Asks the other members of --initial-cluster for their cluster, and returns the answers in the order of their URLs. It
+    /// first asks with a short timeout, and repeats with a long one only if too few have answered.
     /// </summary>
     private async Task<RemoteCluster[]> GetClustersAsync(CancellationToken cancellation)
     {

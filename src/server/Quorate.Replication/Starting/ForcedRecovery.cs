@@ -15,7 +15,10 @@ namespace Quorate.Replication.Starting;
 /// </remarks>
 internal sealed class ForcedRecovery
 {
-    /// <summary>The URL of the member until the others are removed, since one of them may have its real URL.</summary>
+    /// <summary>
+    /// A placeholder for this member's peer URL until the other members are removed. One of them may be listed with the real URL,
+    /// and adding a member with a duplicate URL would be refused.
+    /// </summary>
     private const string InterimUrl = "http://127.0.0.1:0";
 
     private readonly ulong _own;
@@ -62,7 +65,8 @@ internal sealed class ForcedRecovery
             new Entry(_end.Term, _end.Commit + (ulong)offset + 1, EntryType.ConfChange, RaftWire.Encode(change)))];
         HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
 
-        // The lineage comes first: after a crash, a changed log must not pass for one of the former cluster.
+        // Write the new lineage first. Otherwise a crash could leave the changed log with the old lineage, and the former peers
+        // would accept this member although its log contradicts theirs.
         lineage.Write(Lineage.Recovered(lineage.Read(), random));
         log.Append(state, entries);
         log.Sync();

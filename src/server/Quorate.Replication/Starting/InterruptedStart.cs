@@ -14,7 +14,8 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
     /// </summary>
     public async Task<Bootstrapped> FinishAsync(Bootstrapped start, CancellationToken cancellation)
     {
-        // Every later write contains a term. Without one, this member has neither voted nor acknowledged anything.
+        // The first start was interrupted only if no hard state is stored. A member stores a term before it votes or acknowledges
+        // anything, so without one it has promised nothing, and may begin again.
         if (!start.HardState.IsEmpty || start.SnapshotIndex > 0 || start.Applied > 0 || options.ForceNewCluster)
         {
             return start;
@@ -24,7 +25,8 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
         {
             if (options.UsesJoin)
             {
-                // A founder is its whole cluster. A learner is listed in its cluster, whose leader calls it.
+                // With --join, the member was either founding a cluster of one, whose id derives from its own id, or joining as a
+                // learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
                 return start.Cluster.View.ClusterId != MemberIds.OfCluster([start.Id]) ? start : ResumeForming(start,
                     [new ClusterMember(start.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false)]);
             }

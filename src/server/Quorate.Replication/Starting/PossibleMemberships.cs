@@ -9,8 +9,8 @@ namespace Quorate.Replication.Starting;
 /// or may have been overwritten.
 /// </summary>
 /// <param name="Views">
-/// The membership at the commit index, and that after each later change, with the index. The last one also has the names and
-/// client URLs of the entries that the database lacks.
+/// The membership at the commit index, followed by the membership after each later change, each with its index. The last one also
+/// has the names and client URLs that members have published in entries which are not in the database yet.
 /// </param>
 /// <param name="FormerVoters">
 /// The voters before the last committed entry, if that is a change; otherwise null. A leader counts majorities of these until it
@@ -19,10 +19,15 @@ namespace Quorate.Replication.Starting;
 internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterView View)> Views,
     IReadOnlyList<ulong>? FormerVoters)
 {
-    /// <summary>The term of the entries with which the members of a new cluster begin. No leader has it.</summary>
+    /// <summary>
+    /// The term of the initial entries of a new cluster. They are written at the first start, and elected leaders have higher
+    /// terms.
+    /// </summary>
     private const ulong FoundingTerm = 1;
 
-    /// <param name="cluster">The membership at the index <paramref name="applied"/>; it gets all later changes.</param>
+    /// <param name="cluster">
+    /// The membership at the index <paramref name="applied"/>. This method applies all later changes to it.
+    /// </param>
     public static PossibleMemberships Replay(ClusterStore cluster, IReadOnlyList<Entry> entries, ulong applied, ulong commit)
     {
         List<(ulong Index, ClusterView View)> views = [(commit, cluster.View)];

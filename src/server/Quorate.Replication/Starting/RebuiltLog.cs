@@ -22,7 +22,8 @@ internal static class RebuiltLog
     public static ForcedRecovery Write(IFileSystem files, string snapshotDirectory, string walDirectory, DirectoryReport report,
         ClusterMember own)
     {
-        // A snapshot cannot have the index 0. The first entry of every log only adds a member.
+        // A snapshot cannot have the index 0, so use at least 1. Skipping entry 1 loses no data, because the first entry of every
+        // log only adds a member.
         ulong index = Math.Max(report.DatabaseIndex, 1), term = Math.Max(report.State.Term, Math.Max(report.LastTerm, 1));
         ClusterView view = report.Cluster with
         {

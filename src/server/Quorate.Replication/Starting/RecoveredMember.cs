@@ -23,7 +23,10 @@ public static class RecoveredMember
     public static void Write(IFileSystem files, string wal, DirectoryReport report) =>
         Write(files, wal, report, report.LastKnown.PeerUrls is { Count: > 0 } known ? known : [DefaultPeerUrl]);
 
-    /// <summary>As above. With <see cref="DirectoryReport.NeedsNewLog"/>, the copy of the log may be missing.</summary>
+    /// <summary>
+    /// Appends entries to the log that remove all other members, and sets this member's peer URLs. If the report has
+    /// <see cref="DirectoryReport.NeedsNewLog"/>, a new log is written, and the copy of the old one may be missing.
+    /// </summary>
     /// <param name="peerUrls">The URLs that the member has afterwards.</param>
     internal static void Write(IFileSystem files, string wal, DirectoryReport report, IReadOnlyList<string> peerUrls)
     {

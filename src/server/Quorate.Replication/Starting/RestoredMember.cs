@@ -43,7 +43,8 @@ public static class RestoredMember
             new HashSet<ulong>(), null, null);
         using (Backend backend = Backend.Open(files, $"{snapshotDirectory}/db"))
         {
-            // The id that etcd's default flags produce is in many unrelated clusters.
+            // Record the snapshot's member ids as the ancestors of the new lineage. Leave out the id that etcd's default flags
+            // produce: many unrelated clusters have it, so it would make them look related.
             ulong common = MemberIds.OfMember(["http://localhost:2380"], "etcd-cluster");
             IEnumerable<string> former = backend.ReadAll(Buckets.Members).Concat(backend.ReadAll(Buckets.MembersRemoved))
                 .Select(row => Encoding.ASCII.GetString(row.Key));
@@ -74,7 +75,8 @@ public static class RestoredMember
             backend.SetConsistentIndex(count, 1);
             backend.Commit();
 
-            // The amount of the bump is part of the current revision.
+            // The digest includes only whether the revision was bumped. The amount is already part of the current revision, which
+            // the digest covers.
             byte[] digest = StateDigest.Of(backend, [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)]);
             new LineageFile(files, DurableDirectories.ParentOf(snapshotDirectory))
                 .Write(Lineage.Restored(digest) with { Ancestors = ancestors });

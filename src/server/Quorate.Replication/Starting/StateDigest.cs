@@ -19,7 +19,9 @@ internal static class StateDigest
 
     private const byte KeyTag = 0x0a;
 
-    /// <param name="options">What else tells two restores apart.</param>
+    /// <param name="options">
+    /// Further bytes to include in the digest: the options of the restore, which distinguish two restores of the same state.
+    /// </param>
     public static byte[] Of(Backend backend, ReadOnlySpan<byte> options, int keysInPass = KeysInPass)
     {
         using BoltReadTransaction transaction = backend.BeginCopy();
@@ -47,7 +49,10 @@ internal static class StateDigest
     private static bool IsEnabled((byte[] Key, byte[] Value) row) =>
         row.Key.AsSpan().SequenceEqual("authEnabled"u8) && row.Value is [1];
 
-    /// <summary>A compaction can remove the last row, if that is a deletion.</summary>
+    /// <summary>
+    /// Returns the current revision of the store. The last row does not always have it, because a compaction removes that row if
+    /// it is a deletion. So the revisions of compactions are considered too.
+    /// </summary>
     private static long CurrentRevision(Backend backend, BoltReadTransaction transaction)
     {
         BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
@@ -61,8 +66,9 @@ internal static class StateDigest
     }
 
     /// <summary>
-    /// Adds up the hashes of the newest rows of a part of the keys. If the part has too many keys, it is divided; the sum does
-    /// not depend on that.
+    /// Adds up the hashes of the newest row of each existing key whose fingerprint, masked with <paramref name="mask"/>, equals
+    /// <paramref name="part"/>. If there are too many such keys to remember, it splits them by one more bit and makes two passes.
+    /// The sum is the same however the keys are split.
     /// </summary>
     private static UInt128 SumOfKeys(BoltReadTransaction transaction, ulong mask, ulong part, int keysInPass)
     {
@@ -98,7 +104,10 @@ internal static class StateDigest
         return sum;
     }
 
-    /// <summary>Returns the first field of an encoded KeyValue. It is empty in the row that raises the revision.</summary>
+    /// <summary>
+    /// Returns the key of an encoded KeyValue, which is its first field. The result is empty for the placeholder row with which a
+    /// restore bumps the revision.
+    /// </summary>
     private static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> row)
     {
         const int MaxPrefix = 6;
@@ -111,7 +120,10 @@ internal static class StateDigest
         return row.Slice(position, (int)Math.Min(length, (ulong)(row.Length - position)));
     }
 
-    /// <summary>FNV-1a, with the high half folded into the low one, which selects the part.</summary>
+    /// <summary>
+    /// Hashes a key with FNV-1a. The high half is folded into the low one, because <see cref="SumOfKeys"/> splits the keys by the
+    /// low bits.
+    /// </summary>
     private static ulong Fingerprint(ReadOnlySpan<byte> key)
     {
         ulong hash = 0xcbf29ce484222325;
