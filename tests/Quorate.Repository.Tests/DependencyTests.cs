@@ -25,7 +25,7 @@ public sealed partial class DependencyTests
         Assert.All(s_privateMembers, each => Assert.Contains($" {each.Test}(", tests));
     }
 
-    /// <summary>Decide by a type or a code instead. To improve a message, add a method to ForeignProse.</summary>
+    /// <summary>Decide by a type or a code instead. To improve a message, add a method to LibraryErrorText.</summary>
     [Fact]
     public void Messages_of_exceptions_are_searched_only_for_the_errors_of_etcd() => Assert.Empty(
         Checkout.Sources.SelectMany(file => ProseMatch().Matches(file.Text).Select(match => $"{file.Path}: {match.Value}")));

@@ -61,7 +61,7 @@ public class EtcdCache : IAsyncDisposable
     }
 
     /// <summary>The latest known state: slightly behind, or of any age unless <see cref="IsCurrent"/>.</summary>
-    public virtual CacheView Current => _current ?? throw Mocking.NotOverridden(this);
+    public virtual CacheView Current => _current ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>
     /// Whether the cache follows the cluster. It is false from the moment at which the client notices an outage or a refusal
@@ -70,7 +70,7 @@ public class EtcdCache : IAsyncDisposable
     public virtual bool IsCurrent =>
         !Client.Connection.Endpoints.IsDisposed && Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
 
-    private EtcdClient Client => field ?? throw Mocking.NotOverridden(this);
+    private EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
     /// <exception cref="EtcdException">The cluster refuses the cache at present, for a permission or a limit.</exception>

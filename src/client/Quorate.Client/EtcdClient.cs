@@ -43,9 +43,9 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// <summary>The options of the client, with the defaults filled in.</summary>
     public virtual EtcdClientOptions Options => Connection.Options;
 
-    internal LeasingConnection Connection => _connection ?? throw Mocking.NotOverridden(this);
+    internal LeasingConnection Connection => _connection ?? throw MockSupport.NotOverridden(this);
 
-    internal WatchStreams Watches => _watches ?? throw Mocking.NotOverridden(this);
+    internal WatchStreams Watches => _watches ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and

@@ -6,7 +6,7 @@ namespace Quorate.Client;
 
 /// <summary>
 /// One attempt to get a lock or a leadership, from the put of its key in a <see cref="LockQueue"/> to the deletion. Tasks of the
-/// same session take turns (<see cref="LocalTurns"/>).
+/// same session take turns (<see cref="LocalLockQueue"/>).
 /// </summary>
 /// <remarks>
 /// Mutual exclusion follows from the order of the keys (see <see cref="LockQueue"/>), provided that no two attempts share a key.

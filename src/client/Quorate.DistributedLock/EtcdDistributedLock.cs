@@ -11,16 +11,16 @@ public class EtcdDistributedLock : EtcdDistributedPrimitive, IDistributedLock
     {
     }
 
-    internal EtcdDistributedLock(string name, Acquirer acquirer)
+    internal EtcdDistributedLock(string name, LockAcquirer acquirer)
         : base(name, acquirer)
     {
     }
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedLock.TryAcquireAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(TryAcquireAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedLock.AcquireAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(AcquireAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedLock.TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
         TryAcquire(timeout, cancellationToken);

@@ -5,14 +5,14 @@ namespace Quorate.DistributedLock;
 /// <summary>The methods that locks and semaphores have in common.</summary>
 public abstract class EtcdDistributedPrimitive
 {
-    private readonly Acquirer? _acquirer;
+    private readonly LockAcquirer? _acquirer;
 
-    private protected EtcdDistributedPrimitive(string name, Acquirer? acquirer) => (Name, _acquirer) = (name, acquirer);
+    private protected EtcdDistributedPrimitive(string name, LockAcquirer? acquirer) => (Name, _acquirer) = (name, acquirer);
 
     /// <summary>The name that was passed to the provider. All processes that use it share the lock or semaphore.</summary>
     public virtual string Name { get; }
 
-    private Acquirer Places => _acquirer ?? throw Mocking.NotOverridden(this);
+    private LockAcquirer Places => _acquirer ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>Waits to enter. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>

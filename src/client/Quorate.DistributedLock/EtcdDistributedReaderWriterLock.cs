@@ -11,15 +11,15 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
     {
     }
 
-    internal EtcdDistributedReaderWriterLock(string name, Acquirer readers, Acquirer writers) =>
+    internal EtcdDistributedReaderWriterLock(string name, LockAcquirer readers, LockAcquirer writers) =>
         (Name, Readers, Writers) = (name, readers, writers);
 
     /// <summary>The name that was passed to the provider. All processes that use it share the lock.</summary>
     public virtual string Name { get; } = "";
 
-    private Acquirer Readers => field ?? throw Mocking.NotOverridden(this);
+    private LockAcquirer Readers => field ?? throw MockSupport.NotOverridden(this);
 
-    private Acquirer Writers => field ?? throw Mocking.NotOverridden(this);
+    private LockAcquirer Writers => field ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>Waits to read. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
@@ -62,10 +62,10 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
         CancellationToken cancellationToken = default) => Writers.Acquire(timeout, cancellationToken);
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireReadLockAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireReadLockAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(TryAcquireReadLockAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireReadLockAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireReadLockAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(AcquireReadLockAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedReaderWriterLock.TryAcquireReadLock(TimeSpan timeout,
         CancellationToken cancellationToken) => TryAcquireReadLock(timeout, cancellationToken);
@@ -74,10 +74,10 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
         CancellationToken cancellationToken) => AcquireReadLock(timeout, cancellationToken);
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedReaderWriterLock.TryAcquireWriteLockAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireWriteLockAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(TryAcquireWriteLockAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedReaderWriterLock.AcquireWriteLockAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireWriteLockAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(AcquireWriteLockAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedReaderWriterLock.TryAcquireWriteLock(TimeSpan timeout,
         CancellationToken cancellationToken) => TryAcquireWriteLock(timeout, cancellationToken);

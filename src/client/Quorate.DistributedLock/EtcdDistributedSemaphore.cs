@@ -11,7 +11,7 @@ public class EtcdDistributedSemaphore : EtcdDistributedPrimitive, IDistributedSe
     {
     }
 
-    internal EtcdDistributedSemaphore(string name, int maxCount, Acquirer acquirer)
+    internal EtcdDistributedSemaphore(string name, int maxCount, LockAcquirer acquirer)
         : base(name, acquirer) =>
         MaxCount = maxCount;
 
@@ -19,10 +19,10 @@ public class EtcdDistributedSemaphore : EtcdDistributedPrimitive, IDistributedSe
     public virtual int MaxCount { get; }
 
     ValueTask<IDistributedSynchronizationHandle?> IDistributedSemaphore.TryAcquireAsync(TimeSpan timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(TryAcquireAsync(timeout, cancellationToken));
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(TryAcquireAsync(timeout, cancellationToken));
 
     ValueTask<IDistributedSynchronizationHandle> IDistributedSemaphore.AcquireAsync(TimeSpan? timeout,
-        CancellationToken cancellationToken) => Acquirer.AsInterface(AcquireAsync(timeout, cancellationToken))!;
+        CancellationToken cancellationToken) => LockAcquirer.AsInterface(AcquireAsync(timeout, cancellationToken))!;
 
     IDistributedSynchronizationHandle? IDistributedSemaphore.TryAcquire(TimeSpan timeout, CancellationToken cancellationToken) =>
         TryAcquire(timeout, cancellationToken);

@@ -27,11 +27,11 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
     {
     }
 
-    private EtcdClient Client => client ?? throw Mocking.NotOverridden(this);
+    private EtcdClient Client => client ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>Creates a lock for one holder at a time.</summary>
     public virtual EtcdDistributedLock CreateLock(string name) =>
-        new(name, new Acquirer(Client, _ttl, new LockQueue($"{prefix}locks/{Escape(name)}"), ""));
+        new(name, new LockAcquirer(Client, _ttl, new LockQueue($"{prefix}locks/{Escape(name)}"), ""));
 
     /// <summary>
     /// Creates a lock for one writer or any number of readers at a time. The order is fair: a reader waits for every writer that
@@ -40,8 +40,8 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
     public virtual EtcdDistributedReaderWriterLock CreateReaderWriterLock(string name)
     {
         string queue = $"{prefix}rwlocks/{Escape(name)}";
-        return new(name, new Acquirer(Client, _ttl, new LockQueue(queue) { BlockingValue = Writer }, Reader),
-            new Acquirer(Client, _ttl, new LockQueue(queue), Writer));
+        return new(name, new LockAcquirer(Client, _ttl, new LockQueue(queue) { BlockingValue = Writer }, Reader),
+            new LockAcquirer(Client, _ttl, new LockQueue(queue), Writer));
     }
 
     /// <summary>Creates a semaphore.</summary>
@@ -50,7 +50,7 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
         var queue = new LockQueue($"{prefix}semaphores/{Escape(name)}") { MaxHolders = maxCount };
-        return new(name, maxCount, new Acquirer(Client, _ttl, queue, Holder));
+        return new(name, maxCount, new LockAcquirer(Client, _ttl, queue, Holder));
     }
 
     IDistributedLock IDistributedLockProvider.CreateLock(string name) => CreateLock(name);

@@ -126,7 +126,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static Profile WarnOfExpiry(Profile profile)
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        var expiry = Expiry.Of(profile.Read().TargetCertificate, backdating: CertificateAuthority.ClockTolerance);
+        var expiry = CertificateExpiry.Of(profile.Read().TargetCertificate, backdating: CertificateAuthority.ClockTolerance);
         if (now > expiry.Warning)
         {
             Console.Error.WriteLine($"Warning: {profile.Path} {expiry.Describe(now)}. Renew it with `etcdctl cluster issue`.");

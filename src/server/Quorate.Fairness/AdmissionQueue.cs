@@ -13,19 +13,19 @@ internal sealed class AdmissionQueue
 {
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(500);
 
-    private static readonly Comparer<Ticket> s_smallestFirst =
-        Comparer<Ticket>.Create((one, other) => (one.Bytes, one.Number).CompareTo((other.Bytes, other.Number)));
+    private static readonly Comparer<AdmissionTicket> s_smallestFirst =
+        Comparer<AdmissionTicket>.Create((one, other) => (one.Bytes, one.Number).CompareTo((other.Bytes, other.Number)));
 
     private readonly Lock _gate = new();
     private readonly TimeProvider _time;
-    private readonly LinkedList<Ticket> _byAge = [];
-    private readonly Dictionary<Holdings, SortedSet<Ticket>> _byClient = [];
+    private readonly LinkedList<AdmissionTicket> _byAge = [];
+    private readonly Dictionary<PoolUsage, SortedSet<AdmissionTicket>> _byClient = [];
 
     /// <summary>
     /// The last ticket that was granted although there was no room for it. The next such ticket is granted only when this one has
     /// ended or stalled.
     /// </summary>
-    private Ticket? _overdraft;
+    private AdmissionTicket? _overdraft;
 
     /// <summary>
     /// Retries the waiting calls at intervals. No other event signals that a granted ticket has stalled or that the limit has
@@ -51,11 +51,11 @@ internal sealed class AdmissionQueue
     public long Waits => Volatile.Read(ref _waits);
 
     /// <summary>Returns a ticket, which may be granted already. It must be disposed.</summary>
-    public Ticket Enter(Holdings client, long bytes)
+    public AdmissionTicket Enter(PoolUsage client, long bytes)
     {
         lock (_gate)
         {
-            var ticket = new Ticket(this, new Reservation(client, evict: static () => { }), bytes, ++_issued);
+            var ticket = new AdmissionTicket(this, new Reservation(client, evict: static () => { }), bytes, ++_issued);
             if (ticket.Room.TryAdd(bytes))
             {
                 return ticket;
@@ -63,9 +63,9 @@ internal sealed class AdmissionQueue
 
             _waits++;
             ticket.Wait(_byAge.AddLast(ticket));
-            if (!_byClient.TryGetValue(client, out SortedSet<Ticket>? waiting))
+            if (!_byClient.TryGetValue(client, out SortedSet<AdmissionTicket>? waiting))
             {
-                _byClient[client] = waiting = new SortedSet<Ticket>(s_smallestFirst);
+                _byClient[client] = waiting = new SortedSet<AdmissionTicket>(s_smallestFirst);
             }
 
             waiting.Add(ticket);
@@ -75,7 +75,7 @@ internal sealed class AdmissionQueue
         }
     }
 
-    public void Leave(Ticket ticket)
+    public void Leave(AdmissionTicket ticket)
     {
         lock (_gate)
         {
@@ -107,7 +107,7 @@ internal sealed class AdmissionQueue
     /// <summary>
     /// Returns the waiting ticket that needs the least free space, as <c>Holdings.SpaceFor</c> computes it; null if none waits.
     /// </summary>
-    private Ticket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
+    private AdmissionTicket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
         .MinBy(ticket => (ticket.Room.Owner.SpaceFor(ticket.Bytes), ticket.Number));
 
     private void GrantOverdraft()
@@ -120,9 +120,9 @@ internal sealed class AdmissionQueue
         }
     }
 
-    private void EndWait(Ticket ticket)
+    private void EndWait(AdmissionTicket ticket)
     {
-        SortedSet<Ticket> waiting = _byClient[ticket.Room.Owner];
+        SortedSet<AdmissionTicket> waiting = _byClient[ticket.Room.Owner];
         waiting.Remove(ticket);
         if (waiting.Count == 0)
         {

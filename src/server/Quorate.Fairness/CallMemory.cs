@@ -4,7 +4,7 @@ namespace Quorate.Fairness;
 /// The memory that one call holds until its work ends: its state and its requests. A running call can no longer be
 /// refused, so this memory is not evicted by itself. Small amounts are counted without a lock. It is thread-safe.
 /// </summary>
-internal class CallMemory(Charges charges)
+internal class CallMemory(ConnectionCharges charges)
 {
     /// <summary>A call that expects to need at most this many bytes never waits.</summary>
     public const int SmallSize = 2048;
@@ -21,7 +21,7 @@ internal class CallMemory(Charges charges)
     private const long Ended = long.MinValue / 2;
 
     private long _bytes;
-    private Ticket? _ticket;
+    private AdmissionTicket? _ticket;
 
     /// <summary>Creates a count for memory that is charged to an account but belongs to no connection.</summary>
     public CallMemory(Account account)
@@ -45,7 +45,7 @@ internal class CallMemory(Charges charges)
     /// </summary>
     public Task AdmitAsync(long bytes)
     {
-        Ticket? ticket = _ticket;
+        AdmissionTicket? ticket = _ticket;
         if (bytes <= SmallSize || bytes <= 2 * ticket?.Bytes)
         {
             return ticket?.Granted ?? Task.CompletedTask;

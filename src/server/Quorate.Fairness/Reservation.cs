@@ -3,14 +3,14 @@ namespace Quorate.Fairness;
 /// <summary>Memory of one request, response or stream, as the budget counts it. It is thread-safe.</summary>
 internal sealed class Reservation : IDisposable
 {
-    public Reservation(Holdings owner, Action? evict)
+    public Reservation(PoolUsage owner, Action? evict)
     {
         Owner = owner;
         Evict = evict;
         Place = new LinkedListNode<Reservation>(this);
     }
 
-    public Holdings Owner { get; }
+    public PoolUsage Owner { get; }
 
     public Action? Evict { get; }
 

@@ -19,7 +19,7 @@ internal sealed class HistorySizeScan
     private readonly StoreState _state;
     private readonly IEnumerator<KeyEntry> _keys;
     private KeyEntry? _key;
-    private Footprint _keySize;
+    private SpaceTotals _keySize;
     private Revision? _live;
     private Revision? _keptByCompaction;
     private int _keyLength;
@@ -27,7 +27,7 @@ internal sealed class HistorySizeScan
 
     public HistorySizeScan(Keyspace keyspace, params IReadOnlyList<KeyRange> ranges)
     {
-        StoreReading reading = keyspace.BeginRead();
+        ReaderView reading = keyspace.BeginRead();
         reading.Rows.Release();
         _keyspace = keyspace;
         _state = reading.State;
@@ -58,7 +58,8 @@ internal sealed class HistorySizeScan
     public long Bytes { get; private set; }
 
     /// <summary>Returns the size with which one revision of a key counts. A deletion has an empty value.</summary>
-    public static long SizeOf(int keyLength, int valueLength) => Footprint.OfRevision(keyLength, valueLength, isLive: true).Bytes;
+    public static long SizeOf(int keyLength, int valueLength) =>
+        SpaceTotals.OfRevision(keyLength, valueLength, isLive: true).Bytes;
 
     public static long SizeOf(Change change) =>
         SizeOf(change.Key.Length, change.Row is null ? 0 : RowCodec.Decode(change.Row).Value.Length);
@@ -66,7 +67,7 @@ internal sealed class HistorySizeScan
     /// <summary>Visits up to this many keys and revisions, or a MiB of them. Returns false when the scan is complete.</summary>
     public bool Step(int items = ItemsPerStep)
     {
-        StoreReading reading = _keyspace.BeginRead();
+        ReaderView reading = _keyspace.BeginRead();
         try
         {
             SawReplacement = reading.State != _state;
@@ -131,19 +132,19 @@ internal sealed class HistorySizeScan
 
         if (revision.IsTombstone)
         {
-            Add(Footprint.OfRevision(_keyLength, 0, isLive: false));
+            Add(SpaceTotals.OfRevision(_keyLength, 0, isLive: false));
         }
         else if (Lengths?.Find(revision) is { } length)
         {
-            Add(Footprint.OfRevision(_keyLength, length, revision == _live));
+            Add(SpaceTotals.OfRevision(_keyLength, length, revision == _live));
         }
         else if (rows.TryGetRow(revision.Main, revision.Sub, out Row row, finder))
         {
-            Add(Footprint.OfRevision(_keyLength, RowCodec.Decode(row.Span).Value.Length, revision == _live));
+            Add(SpaceTotals.OfRevision(_keyLength, RowCodec.Decode(row.Span).Value.Length, revision == _live));
         }
     }
 
-    private void Add(Footprint size)
+    private void Add(SpaceTotals size)
     {
         _keySize += size;
         Bytes += size.Bytes;

@@ -69,7 +69,7 @@ public sealed partial class Keyspace
             return 0;
         }
 
-        StoreReading reading = BeginRead();
+        ReaderView reading = BeginRead();
         try
         {
             return reading.State == scan.State ? scan.Step(reading.Rows, rows) : 0;

@@ -37,7 +37,7 @@ public sealed partial class Keyspace
     /// </summary>
     internal bool HasPortableHash(long revision)
     {
-        StoreReading reading = BeginRead();
+        ReaderView reading = BeginRead();
         try
         {
             return revision > Math.Max(reading.Compacted, 0) && (reading.Compacted <= 0 || reading.Root.Range([], null)
@@ -51,7 +51,7 @@ public sealed partial class Keyspace
 
     internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
-        StoreReading reading = BeginRead();
+        ReaderView reading = BeginRead();
         using var read = new OpenRead(OldStates, reading.View) { Holder = "hash", IsScanning = true };
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);

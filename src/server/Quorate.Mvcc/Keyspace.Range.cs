@@ -29,7 +29,7 @@ public sealed partial class Keyspace
     /// <summary>Fixes the revision of a range request. It throws as <see cref="Range"/> does.</summary>
     internal LazyResponse BeginRange(RangeRequest request)
     {
-        StoreReading reading = BeginRead();
+        ReaderView reading = BeginRead();
         var message = new RangeResponse { Header = new ResponseHeader { Revision = reading.Revision } };
         LazyResponse response = ResponseOf(message, reading);
         try
@@ -54,7 +54,7 @@ public sealed partial class Keyspace
     /// <summary>Fixes the revision of a transaction that only reads.</summary>
     internal LazyResponse BeginReadTxn(TxnRequest request)
     {
-        StoreReading reading = BeginRead();
+        ReaderView reading = BeginRead();
         var message = new TxnResponse { Header = new ResponseHeader { Revision = reading.Revision } };
         LazyResponse response = ResponseOf(message, reading);
         foreach (RequestOp operation in request.Success.Concat(request.Failure))
@@ -107,7 +107,7 @@ public sealed partial class Keyspace
         }
     }
 
-    private LazyResponse ResponseOf(IMessage message, in StoreReading reading, bool followsWrite = false) => new(message,
+    private LazyResponse ResponseOf(IMessage message, in ReaderView reading, bool followsWrite = false) => new(message,
         new OpenRead(OldStates, reading.View) { Holder = "response", FollowsWrite = followsWrite, Leases = reading.State.Leases },
         reading.State.PageCounts);
 }

@@ -31,7 +31,7 @@ public sealed partial class Keyspace
         _backend = backend;
         _leases = leases;
         _compactions = new Compactions(backend, heap, hash => CompactionHashed?.Invoke(hash));
-        OldStates = new OldStates(() => BeginRead().View);
+        OldStates = new StateReclaimer(() => BeginRead().View);
         _state = Load((key, lease) => leases.Attach(key.ToArray(), lease), makeRoom: null);
         _state.Leases = LeaseLookupOf(_state);
         heap.Register(HeapPart.Keys, () => State.Index.Bytes);
@@ -62,7 +62,7 @@ public sealed partial class Keyspace
     internal bool IsLoading => State.IsEnding;
 
     /// <summary>Limits what long reads of the store may cost.</summary>
-    internal OldStates OldStates { get; }
+    internal StateReclaimer OldStates { get; }
 
     /// <summary>Raised on the applier thread after each revision, with its changes.</summary>
     public event Action<long, IReadOnlyList<Change>>? Changed;
@@ -81,7 +81,7 @@ public sealed partial class Keyspace
     /// Returns a consistent set of state, revision, index and rows for a read. It is thread-safe. The caller must release the
     /// rows.
     /// </summary>
-    internal StoreReading BeginRead()
+    internal ReaderView BeginRead()
     {
         while (true)
         {
@@ -95,7 +95,7 @@ public sealed partial class Keyspace
             {
                 if (!state.IsEnding && state.Compacted == compacted && kept.TryAcquire())
                 {
-                    return new StoreReading(state, revision, compacted, root, kept);
+                    return new ReaderView(state, revision, compacted, root, kept);
                 }
 
                 state.WaitIfEnding();
@@ -106,7 +106,7 @@ public sealed partial class Keyspace
             if (state.Kept is null && state.Compacted == compacted)
             {
                 // When the view was acquired, the database had not been replaced, and no later compaction had removed anything.
-                return new StoreReading(state, revision, compacted, root, view);
+                return new ReaderView(state, revision, compacted, root, view);
             }
 
             view.Release();

@@ -6,7 +6,8 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Replication;
+using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Server.Membership;
 
 namespace Quorate.Server.Replication;
@@ -69,7 +70,7 @@ public interface IMember
     IReadOnlyList<string> Warnings => [];
 
     /// <summary>Whether the member's keys differ from those of its peers.</summary>
-    internal Divergence Divergence => new();
+    internal DivergenceState Divergence => new();
 
     /// <summary>The parts of the member that make no progress now.</summary>
     IReadOnlyList<Stall> Stalls => [];

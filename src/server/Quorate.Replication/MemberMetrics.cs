@@ -3,6 +3,7 @@ using System.ComponentModel;
 using System.Text;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Replication;
+using Quorate.Replication.Metrics;
 using Quorate.Server.Operations.Metrics;
 using Quorate.Server.Replication;
 

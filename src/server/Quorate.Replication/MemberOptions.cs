@@ -1,7 +1,7 @@
 using System.ComponentModel;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
-using Quorate.Replication;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
 using Quorate.Server.Membership;

@@ -141,9 +141,9 @@ public sealed class ClusterSecretTests : IDisposable
     {
         TimeSpan lifetime = TimeSpan.FromDays(days) - CertificateAuthority.ClockTolerance;
 
-        var expiry = Expiry.Of(_first.Peers.Issue(s_member, s_now, lifetime).Certificate, isCa);
+        var expiry = CertificateExpiry.Of(_first.Peers.Issue(s_member, s_now, lifetime).Certificate, isCa);
 
-        Assert.Equal(new Expiry((s_now + lifetime).AddDays(-daysAhead), s_now + lifetime), expiry);
+        Assert.Equal(new CertificateExpiry((s_now + lifetime).AddDays(-daysAhead), s_now + lifetime), expiry);
     }
 
     private ReloadingFile<ClusterSecret> Open(ClusterSecret secret)

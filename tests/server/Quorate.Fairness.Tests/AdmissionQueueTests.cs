@@ -14,7 +14,7 @@ public sealed class AdmissionQueueTests
     [Fact]
     public void A_small_call_overtakes_a_burst_of_its_connection_and_another_connection_of_the_user_does_not_wait()
     {
-        Ticket[] tickets = Take(40, 40, 40, 40, 40, 5);
+        AdmissionTicket[] tickets = Take(40, 40, 40, 40, 40, 5);
         Assert.Equal("+++---", Granted(tickets));
         Assert.Equal("+", Granted(Connect().TakeTicket(10)));
 
@@ -26,7 +26,7 @@ public sealed class AdmissionQueueTests
     [Fact]
     public void Calls_that_never_fit_run_one_at_a_time_in_the_order_of_arrival()
     {
-        Ticket[] tickets = Take(500, 900, 300);
+        AdmissionTicket[] tickets = Take(500, 900, 300);
         Assert.Equal("+--", Granted(tickets));
 
         tickets[0].Dispose();
@@ -37,7 +37,7 @@ public sealed class AdmissionQueueTests
     [Fact]
     public void A_ticket_lapses_only_without_progress()
     {
-        Ticket[] tickets = Take(80, 80, 80, 80, 80);
+        AdmissionTicket[] tickets = Take(80, 80, 80, 80, 80);
         _time.Advance(MemoryBudget.StallTime / 2);
         tickets[0].Room.Touch();
 
@@ -50,7 +50,7 @@ public sealed class AdmissionQueueTests
     [Fact]
     public void A_higher_limit_admits_the_calls_that_wait()
     {
-        Ticket[] tickets = Take(80, 80, 80, 80);
+        AdmissionTicket[] tickets = Take(80, 80, 80, 80);
 
         _limit = 400;
         _time.Advance(TimeSpan.FromSeconds(1));
@@ -62,8 +62,8 @@ public sealed class AdmissionQueueTests
     public void Whatever_ends_or_is_cancelled_one_call_keeps_running_and_nothing_leaks()
     {
         var random = new Random(1);
-        Charges[] clients = [Connect(), Connect(), Connect(), Connect()];
-        List<Ticket> open = [];
+        ConnectionCharges[] clients = [Connect(), Connect(), Connect(), Connect()];
+        List<AdmissionTicket> open = [];
         for (int step = 0; step < 5000 || open.Count > 0; step++)
         {
             if (open.Count == 0 || (step < 5000 && random.Next(2) == 0))
@@ -72,7 +72,7 @@ public sealed class AdmissionQueueTests
                 continue;
             }
 
-            Ticket ended = open[random.Next(open.Count)];
+            AdmissionTicket ended = open[random.Next(open.Count)];
             open.Remove(ended);
             ended.Dispose();
             Assert.Equal(open.Count > 0, open.Any(ticket => ticket.Granted.IsCompleted));
@@ -82,10 +82,10 @@ public sealed class AdmissionQueueTests
         Assert.Equal((0, 0), (_accounts.Budget.Admission.Pool.Used, _accounts.Budget.Admission.Waiting));
     }
 
-    private static string Granted(params Ticket[] tickets) =>
+    private static string Granted(params AdmissionTicket[] tickets) =>
         string.Concat(tickets.Select(ticket => ticket.Granted.IsCompleted ? '+' : '-'));
 
-    private Ticket[] Take(params long[] sizes) => [.. sizes.Select(Connect().TakeTicket)];
+    private AdmissionTicket[] Take(params long[] sizes) => [.. sizes.Select(Connect().TakeTicket)];
 
-    private Charges Connect() => _accounts.Of("a").StartCharges();
+    private ConnectionCharges Connect() => _accounts.Of("a").StartCharges();
 }

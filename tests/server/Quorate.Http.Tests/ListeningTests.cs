@@ -17,7 +17,7 @@ public sealed class ListeningTests
     [InlineData("\x16\x03\x01", "Tls")]
     [InlineData("INVALID CONNECTION PREFACE\r\n\r\n", null)]
     public void The_first_bytes_of_a_connection_identify_it_as_HTTP1_HTTP2_or_TLS(string first, string? side) =>
-        Assert.Equal(side, FirstBytes.SideOf(Encoding.Latin1.GetBytes(first))?.ToString());
+        Assert.Equal(side, ProtocolDetector.SideOf(Encoding.Latin1.GetBytes(first))?.ToString());
 
     [Theory]
     [InlineData("http://0.0.0.0:0")]

@@ -26,7 +26,7 @@ public sealed class CompactedHistoryTests : IDisposable
         _running = _store.Watches.RunAsync(_ended.Token);
     }
 
-    private OldStates States => _store.Keyspace.OldStates;
+    private StateReclaimer States => _store.Keyspace.OldStates;
 
     public void Dispose()
     {
@@ -52,7 +52,7 @@ public sealed class CompactedHistoryTests : IDisposable
         Assert.True(SpinWait.SpinUntil(() =>
         {
             _scheduler.RunTurn();
-            _time.Advance(OldStates.Interval);
+            _time.Advance(StateReclaimer.Interval);
             return States.Oldest == TimeSpan.Zero;
         }, TimeSpan.FromMinutes(1)));
     }
@@ -70,7 +70,7 @@ public sealed class CompactedHistoryTests : IDisposable
 
         _store.Compact(_store.Keyspace.Revision);
         _store.Backend.Commit();
-        Enumerable.Repeat(OldStates.Interval, checks).ToList().ForEach(_time.Advance);
+        Enumerable.Repeat(StateReclaimer.Interval, checks).ToList().ForEach(_time.Advance);
 
         using var pairs = new PreviousPairs(_store.Keyspace, output.Revision, output.IsLive);
         Assert.Equal(expected, Protocol.KeyValues.KeyValue.Parser.ParseFrom(pairs.Of(output.Events[0])).Value.ToStringUtf8());
@@ -85,7 +85,7 @@ public sealed class CompactedHistoryTests : IDisposable
         WriteAndCompact();
         for (int check = 0; check < 240; check++)
         {
-            _time.Advance(OldStates.Interval);
+            _time.Advance(StateReclaimer.Interval);
         }
 
         Assert.Equal(2 * Puts, Read(stream).Sum(output => output.Events.Count));
@@ -140,7 +140,7 @@ public sealed class CompactedHistoryTests : IDisposable
 
         await _ended.CancelAsync();
         await _running;
-        _time.Advance(OldStates.Interval);
+        _time.Advance(StateReclaimer.Interval);
 
         Assert.Equal(TimeSpan.Zero, States.Oldest);
     }
@@ -167,7 +167,7 @@ public sealed class CompactedHistoryTests : IDisposable
         _store.Backend.Commit();
         _store.Compact(_store.Keyspace.Revision);
         _store.Backend.Commit();
-        _time.Advance(OldStates.Interval);
+        _time.Advance(StateReclaimer.Interval);
     }
 
     /// <summary>Reads until each watcher is cancelled or has the newest event.</summary>
@@ -183,7 +183,7 @@ public sealed class CompactedHistoryTests : IDisposable
                 watchers -= output.Canceled || output.Events.Any(each => each.Revision == _store.Keyspace.Revision) ? 1 : 0;
             }
 
-            _time.Advance(OldStates.Interval);
+            _time.Advance(StateReclaimer.Interval);
             return watchers == 0;
         }, TimeSpan.FromMinutes(1)));
         return outputs;

@@ -14,7 +14,7 @@ public sealed class SpaceTallyTests
         long before = GC.GetAllocatedBytesForCurrentThread();
         foreach (byte[] key in keys)
         {
-            tally.Add(key, Footprint.OfRevision(key.Length, key == keys[77_777] ? 1 : 0, isLive: true));
+            tally.Add(key, SpaceTotals.OfRevision(key.Length, key == keys[77_777] ? 1 : 0, isLive: true));
         }
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 200_000);

@@ -178,10 +178,10 @@ public sealed class RelayTests : IAsyncDisposable
     private async Task<KV.KVClient> StartAsync(bool mayRelay, string prefix = "", int budget = Budget)
     {
         FakeServer member = await FakeServer.StartAsync(_member);
-        var side = new MemberSide(new EtcdClientOptions { Endpoints = [member.Endpoint] });
+        var side = new UpstreamSettings(new EtcdClientOptions { Endpoints = [member.Endpoint] });
         EtcdClient client = side.CreateClient(StreamWindows.Narrow), wide = side.CreateClient(StreamWindows.Wide);
         var accounts = new Accounts(budget);
-        var lane = new WideLane(wide, accounts.Create());
+        var lane = new WideWindowPool(wide, accounts.Create());
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));
         var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
         EtcdClient keys = prefix.Length > 0 ? client.InNamespace(prefix) : client;

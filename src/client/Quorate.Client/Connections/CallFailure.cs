@@ -101,7 +101,7 @@ internal static class CallFailure
 
         // The messages of these two already name the cause.
         return cause is TlsAlertException or AuthenticationException ? cause.Message
-            : Causes(first).Select(ForeignProse.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
+            : Causes(first).Select(LibraryErrorText.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
 
     /// <summary>

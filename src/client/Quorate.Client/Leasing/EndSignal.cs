@@ -8,7 +8,7 @@ namespace Quorate.Client.Leasing;
 /// </summary>
 /// <param name="urgent">Runs the callbacks after a loss; null to use the thread pool, as after a normal end.</param>
 /// <param name="checkExpiry">Raises the signal if its time has come, so that no reader depends on a timer.</param>
-internal sealed class EndSignal(ClientLog log, UrgentTime? urgent, Action checkExpiry)
+internal sealed class EndSignal(ClientLog log, ThreadTimeProvider? urgent, Action checkExpiry)
 {
     private static readonly TimeSpan s_threadStartLimit = TimeSpan.FromSeconds(1);
 

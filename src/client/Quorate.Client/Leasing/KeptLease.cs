@@ -35,8 +35,9 @@ internal sealed class KeptLease : IDisposable
     /// <param name="expired">Called when the lease was not renewed in time.</param>
     public KeptLease(long id, ClientLog log, TimeProvider time, Action<KeptLease> expired)
     {
-        // The timers of UrgentTime follow the system's clock. If a test supplies its own clock, that clock's timers must be used.
-        UrgentTime? urgent = time == TimeProvider.System ? UrgentTime.Shared : null;
+        // The timers of ThreadTimeProvider follow the system's clock. If a test supplies its own clock,
+        // that clock's timers must be used.
+        ThreadTimeProvider? urgent = time == TimeProvider.System ? ThreadTimeProvider.Shared : null;
         (Id, _time) = (id, time);
         _expiry = (urgent ?? time).CreateTimer(_ => expired(this), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         End = new EndSignal(log, urgent, () =>
@@ -80,7 +81,7 @@ internal sealed class KeptLease : IDisposable
     public bool IsGone { get; set; }
 
     /// <summary>Makes the tasks that share this lease wait for each other when they want the same lock.</summary>
-    public LocalTurns Turns { get; } = new();
+    public LocalLockQueue Turns { get; } = new();
 
     /// <summary>
     /// The lock keys that this lease must not use again (see <c>UnusedKeys</c>), each with the prefix of its namespace. The set

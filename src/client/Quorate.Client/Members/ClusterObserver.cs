@@ -27,7 +27,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     public bool CanLogIn => client.Options.User is not null;
 
     /// <exception cref="EtcdException">No voter answers, or the user may not ask.</exception>
-    public async Task<ClusterLook> LookAsync(CancellationToken cancellation)
+    public async Task<ClusterObservation> LookAsync(CancellationToken cancellation)
     {
         _list ??= await ListMembersAsync(client, cancellation).ConfigureAwait(false);
         string?[] urls = UrlsToAsk();
@@ -63,7 +63,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         Contact[] heard = [.. strays.SelectMany(each => ContactsOf(each, leader))];
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader))], leader != 0,
             alarms);
-        return new ClusterLook(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
+        return new ClusterObservation(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
             answers.ToDictionary(each => each.Id, each => each.Url))
         {
             Statuses = answers.ToDictionary(each => each.Id, each => each.Status),

@@ -15,7 +15,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
     private readonly EndpointResolver _resolver = new(client.Options);
 
     /// <summary>Looks at the cluster. The verdict has a concern for each endpoint that does not lead to it.</summary>
-    public static async Task<ClusterLook> LookAsync(ClusterConnection client, CancellationToken cancellation)
+    public static async Task<ClusterObservation> LookAsync(ClusterConnection client, CancellationToken cancellation)
     {
         await using var observer = new ClusterObserver(client);
         var audit = new EndpointAudit(client, observer.Calls, cancellation);
@@ -23,15 +23,15 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
         string? token = client.Token;
 
         // Ask the members and the endpoints concurrently, so that a dead host costs only one timeout.
-        Task<ClusterLook> looking = observer.LookAsync(cancellation);
+        Task<ClusterObservation> looking = observer.LookAsync(cancellation);
         Task<Response[][]> asking = audit.AskAllAsync();
         await Task.WhenAll(looking, asking).ConfigureAwait(false);
-        ClusterLook look = await looking.ConfigureAwait(false);
+        ClusterObservation look = await looking.ConfigureAwait(false);
         Response[][] endpoints = await (client.Token == token ? asking : audit.AskAllAsync()).ConfigureAwait(false);
         return look with { Verdict = look.Verdict.With(endpoints.SelectMany(addresses => FindConcerns(look, addresses))) };
     }
 
-    private static IEnumerable<Concern> FindConcerns(ClusterLook look, Response[] addresses)
+    private static IEnumerable<Concern> FindConcerns(ClusterObservation look, Response[] addresses)
     {
         foreach (Response response in addresses)
         {
@@ -61,7 +61,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
     /// Describes what an endpoint leads to if that is not this cluster; otherwise returns null. Equal ids do not prove that it is
     /// the same cluster: a recovery keeps the ids, and two clusters that were started with the same flags get the same ones.
     /// </summary>
-    private static string? DescribeStranger(ClusterLook look, Response response) => response.Header switch
+    private static string? DescribeStranger(ClusterObservation look, Response response) => response.Header switch
     {
         null => null,
         { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
@@ -80,7 +80,7 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
     /// Whether the endpoint's list of members lacks this cluster's leader, which shows that it belongs to another cluster. A gRPC
     /// proxy lists proxies instead of members, so a list counts only if it contains the member that sent it.
     /// </summary>
-    private static bool LacksLeader(ClusterLook look, Response response) =>
+    private static bool LacksLeader(ClusterObservation look, Response response) =>
         look.Verdict.Members.FirstOrDefault(member => member is { IsLeader: true, ClientUrls.Count: > 0 }) is { } leader
         && response.Members.Any(member => member.ID == response.Header!.MemberId)
         && !response.Members.Any(member => member.ID == leader.Id

@@ -32,7 +32,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(6);
 
-    private ClusterLook _look = null!;
+    private ClusterObservation _look = null!;
     private string _conditions = "";
     private long _unchangedSince;
     private long? _refusedSince;

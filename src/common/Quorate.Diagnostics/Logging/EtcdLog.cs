@@ -114,9 +114,9 @@ public sealed class EtcdLog : IDisposable
         switch (output)
         {
             case "default" or "stderr":
-                return new StreamOutput(Console.OpenStandardError(), StandardLocks.Error);
+                return new StreamOutput(Console.OpenStandardError(), StandardStreamLocks.Error);
             case "stdout":
-                return new StreamOutput(Console.OpenStandardOutput(), StandardLocks.Output);
+                return new StreamOutput(Console.OpenStandardOutput(), StandardStreamLocks.Output);
             case Journal:
                 return new JournalOutput();
         }

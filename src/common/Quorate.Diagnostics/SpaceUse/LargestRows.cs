@@ -11,7 +11,7 @@ internal sealed class LargestRows(int limit)
     /// The total size of all keys that sort before the row's first key. Together with the row's own size it forms an interval,
     /// which orders the rows and shows how they nest.
     /// </param>
-    public void Offer(ReadOnlySpan<byte> name, Footprint size, long start)
+    public void Offer(ReadOnlySpan<byte> name, SpaceTotals size, long start)
     {
         if (_smallestFirst.Count == limit)
         {

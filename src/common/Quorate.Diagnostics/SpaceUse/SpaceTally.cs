@@ -23,17 +23,17 @@ internal sealed class SpaceTally
     /// <summary>
     /// A stack of the last key's prefixes, each with the value that the running total had before its first key.
     /// </summary>
-    private readonly (int Length, Footprint Before)[] _open;
+    private readonly (int Length, SpaceTotals Before)[] _open;
     private int _openCount;
     private ReadOnlyMemory<byte> _lastKey;
-    private Footprint _total;
+    private SpaceTotals _total;
 
     /// <param name="request">A request that has passed <see cref="Check"/>.</param>
     public SpaceTally(SpaceRequest request)
     {
         _request = request;
         _separator = request.Separator.IsEmpty ? [(byte)'/'] : request.Separator.ToByteArray();
-        _open = new (int, Footprint)[request.Depth == 0 ? MaxDepth : request.Depth];
+        _open = new (int, SpaceTotals)[request.Depth == 0 ? MaxDepth : request.Depth];
         _prefixes = new LargestRows(LimitOf(request));
         _keys = new LargestRows(LimitOf(request));
     }
@@ -59,7 +59,7 @@ internal sealed class SpaceTally
     public static int LimitOf(SpaceRequest request) => request.Limit == 0 ? DefaultLimit : (int)request.Limit;
 
     /// <summary>Counts a key with all its revisions. It must have the request's prefix, and be greater than the last.</summary>
-    public void Add(ReadOnlyMemory<byte> key, Footprint size)
+    public void Add(ReadOnlyMemory<byte> key, SpaceTotals size)
     {
         ClosePrefixesLongerThan(key.Span.CommonPrefixLength(_lastKey.Span));
         OpenPrefixes(key.Span);
@@ -85,8 +85,8 @@ internal sealed class SpaceTally
         long childBytes = 0;
         while (_openCount > 0 && _open[_openCount - 1].Length > common)
         {
-            (int length, Footprint before) = _open[--_openCount];
-            Footprint size = _total - before;
+            (int length, SpaceTotals before) = _open[--_openCount];
+            SpaceTotals size = _total - before;
 
             // List a prefix only if it is larger than the longer prefix inside it. Otherwise both rows would describe the same
             // keys.

@@ -47,7 +47,7 @@ internal sealed class ProcessGuard
             return;
         }
 
-        LastLine.Prepare();
+        FatalExit.Prepare();
         ProcessGuard guard = Current = new ProcessGuard(log);
         ExceptionHandling.SetUnhandledExceptionHandler(error =>
         {
@@ -88,13 +88,13 @@ internal sealed class ProcessGuard
             {
                 OutOfMemoryException or ThreadStartException when !PoolLimit.CanStart(1) =>
                     [("error", "out of threads or memory"), ("remedy", ThreadRemedy)],
-                OutOfMemoryException => [("error", LastLine.OutOfMemory), ("remedy", MemoryRemedy)],
+                OutOfMemoryException => [("error", FatalExit.OutOfMemory), ("remedy", MemoryRemedy)],
                 _ => [("error", error.Message)],
             };
-            _log.Fatal(LastLine.Message, [("task", task), .. cause, ("stacktrace", error.ToString())]);
+            _log.Fatal(FatalExit.Message, [("task", task), .. cause, ("stacktrace", error.ToString())]);
             if (_log.TryDrain())
             {
-                LastLine.Exit();
+                FatalExit.Exit();
             }
         }
         catch (Exception)
@@ -102,7 +102,7 @@ internal sealed class ProcessGuard
             // Logging has failed. The fallback below needs neither memory nor the log.
         }
 
-        LastLine.WriteAndExit(task, _isOutOfMemory);
+        FatalExit.WriteAndExit(task, _isOutOfMemory);
     }
 
     /// <summary>
@@ -115,12 +115,12 @@ internal sealed class ProcessGuard
         {
             if (_heap.StaysFull())
             {
-                LastLine.WriteAndExit("heap", isOutOfMemory: true);
+                FatalExit.WriteAndExit("heap", isOutOfMemory: true);
             }
 
             Thread.Sleep(TickMilliseconds);
         }
 
-        LastLine.WriteAndExit(_task ?? "", _isOutOfMemory);
+        FatalExit.WriteAndExit(_task ?? "", _isOutOfMemory);
     }
 }

@@ -33,7 +33,7 @@ public sealed class ClusterVerdict
     public int Quorum => Majority.Of(Voters);
 
     /// <summary>How many more voters the cluster can lose, whichever they are; -1 without a leader or progress.</summary>
-    public int FailureTolerance => HasLeader && !IsStalled ? Tolerance.Of(this) : -1;
+    public int FailureTolerance => HasLeader && !IsStalled ? FaultTolerance.Of(this) : -1;
 
     /// <summary>What needs attention. Faults come first.</summary>
     public IReadOnlyList<Concern> Concerns { get; private set; }

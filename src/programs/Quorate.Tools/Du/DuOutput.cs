@@ -23,7 +23,7 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
         if (response.LargestKeys.Count > 0)
         {
             text += "\n" + Grid("LARGEST KEYS", response.LargestKeys.Select(row =>
-                Cells(Footprint.Of(row), NameOf(row) + (row.Keys == 0 ? " (deleted)" : ""))));
+                Cells(SpaceTotals.Of(row), NameOf(row) + (row.Keys == 0 ? " (deleted)" : ""))));
         }
 
         return $"{text}\n{string.Join('\n', Notes())}\n";
@@ -34,22 +34,22 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
     /// <summary>Returns the lines of a prefix, of the rows inside it, and of what these leave over.</summary>
     private List<string[]> Tree(SpaceRow parent, string name, int level, Queue<SpaceRow> following)
     {
-        var rest = Footprint.Of(parent);
+        var rest = SpaceTotals.Of(parent);
         List<string[]> lines = [Cells(rest, name)];
         string indent = new(' ', 2 * (level + 1));
         while (following.TryPeek(out SpaceRow? child) && child.Level == level)
         {
             lines.AddRange(Tree(following.Dequeue(), indent + NameOf(child), level + 1, following));
-            rest -= Footprint.Of(child);
+            rest -= SpaceTotals.Of(child);
         }
 
         // A table has no indentation to show whose rest it is.
         return lines.Count > 1 && rest.Bytes > 0 && format == "simple" ? [.. lines, Cells(rest, indent + "(the rest)")] : lines;
     }
 
-    private string[] Cells(Footprint size, string name) =>
+    private string[] Cells(SpaceTotals size, string name) =>
     [
-        GoText.Size(size.Bytes), Percent(size.Bytes, Footprint.Of(response.Total).Bytes), $"{size.Keys}",
+        GoText.Size(size.Bytes), Percent(size.Bytes, SpaceTotals.Of(response.Total).Bytes), $"{size.Keys}",
         GoText.Size(size.LiveBytes), response.LiveOnly ? "-" : GoText.Size(size.HistoryBytes), name,
     ];
 
@@ -92,7 +92,7 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
                 + "\"etcdctl top --by=holder\" shows who holds them.";
         }
 
-        yield return $"Each revision counts with its key, its value and {Footprint.RevisionOverhead} bytes.";
+        yield return $"Each revision counts with its key, its value and {SpaceTotals.RevisionOverhead} bytes.";
         yield return response.LiveOnly
             ? "Not covered: overwritten and deleted values, which no endpoint reports. Run \"etcdutl du\" on a snapshot."
             : "HISTORY is overwritten and deleted values. Compaction turns it into free space, and defrag shrinks the file.";

@@ -173,7 +173,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         try
         {
             PrivateFile.Create(path, Profile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));
-            return $"Wrote {path} for the user root; it {Expiry.Of(root.Certificate).Describe(now)}. "
+            return $"Wrote {path} for the user root; it {CertificateExpiry.Of(root.Certificate).Describe(now)}. "
                 + "Use it with --profile or ETCDCTL_PROFILE.";
         }
         catch (CommandException error) when (!context.Flags.IsSet(s_profileOut))

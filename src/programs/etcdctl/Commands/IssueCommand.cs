@@ -41,7 +41,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
     /// <summary>Issues a certificate that does not outlive its CA.</summary>
     public static Credential Issue(CertificateAuthority issuer, Identity identity, DateTimeOffset now, TimeSpan lifetime)
     {
-        TimeSpan left = Expiry.Of(issuer.Certificate).End - now;
+        TimeSpan left = CertificateExpiry.Of(issuer.Certificate).End - now;
         return left > TimeSpan.Zero ? issuer.Issue(identity, now, TimeSpan.FromTicks(Math.Min(lifetime.Ticks, left.Ticks)))
             : throw new CommandException(ExitCodes.Error, "the CA has expired: run `etcdctl cluster secret rotate` first");
     }
@@ -171,7 +171,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
     private void Print(string[] paths)
     {
-        var expiry = Expiry.Of(_issued[0].Certificate);
+        var expiry = CertificateExpiry.Of(_issued[0].Certificate);
         string[] serials = [.. _issued.Select(each => each.Certificate.SerialNumber.ToLowerInvariant())];
         string advice = (Kind, name) switch
         {

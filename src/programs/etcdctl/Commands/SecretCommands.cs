@@ -108,7 +108,7 @@ internal static class SecretCommands
         if (!context.Flags.IsSet(s_ca))
         {
             return Print(context, secret, string.Join('\n', ListCas(secret).Select(each =>
-                $"{each.Use}: {GoText.Quote(each.Ca.Subject)} {Expiry.Of(each.Ca).Describe(DateTimeOffset.UtcNow)}")
+                $"{each.Use}: {GoText.Quote(each.Ca.Subject)} {CertificateExpiry.Of(each.Ca).Describe(DateTimeOffset.UtcNow)}")
                 .Prepend($"generation {secret.Generation}, fingerprint {secret.Fingerprint}")));
         }
 
@@ -141,7 +141,7 @@ internal static class SecretCommands
             {
                 json.Name("use").Text(each.Use);
                 json.Name("subject").Text(each.Ca.Subject);
-                json.Name("expires").Text($"{Expiry.Of(each.Ca).End:s}Z");
+                json.Name("expires").Text($"{CertificateExpiry.Of(each.Ca).End:s}Z");
             }));
         }));
         return ExitCodes.Success;

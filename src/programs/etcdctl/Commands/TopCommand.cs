@@ -80,7 +80,7 @@ internal static class TopCommand
             }
             catch (Exception error) when (error is OperationCanceledException or EtcdException { IsTransient: true })
             {
-                failure = $"\nThese figures are out of date: {Cells.Text(error.Message)}\n";
+                failure = $"\nThese figures are out of date: {ReportCells.Text(error.Message)}\n";
             }
         }
     }

@@ -138,7 +138,7 @@ internal static class ConnectionCheck
 
         if (options.ClientCertificateContext?.TargetCertificate is { } own && own.NotAfter < DateTime.Now)
         {
-            refused ??= $"the client certificate ({own.Subject}) {Expiry.Of(own).Describe(DateTimeOffset.UtcNow)}";
+            refused ??= $"the client certificate ({own.Subject}) {CertificateExpiry.Of(own).Describe(DateTimeOffset.UtcNow)}";
         }
 
         string guess = options.ClientCertificateContext is not null

@@ -43,13 +43,14 @@ internal sealed class LoadView(TopReport report, string by, bool isWide, bool is
 
     private string[] FiguresOf(TopRow row) => isWide ? row.Figures() :
     [
-        Cells.Number(row.Rate(load => load.Calls)), Cells.Number(row.Rate(load => load.Writes)),
-        Cells.Number(row.Rate(load => load.Errors + load.Conflicts)),
+        ReportCells.Number(row.Rate(load => load.Calls)), ReportCells.Number(row.Rate(load => load.Writes)),
+        ReportCells.Number(row.Rate(load => load.Errors + load.Conflicts)),
         GoText.Size((long)row.Rate(load => load.RequestBytes + load.ResponseBytes)), LastFigureOf(row),
     ];
 
     private string LastFigureOf(TopRow row) =>
-        ShowsWatchers ? Cells.Number(row.Sum(load => load.Watchers)) : Cells.Duration(row.Rate(load => load.DurationUs));
+        ShowsWatchers ? ReportCells.Number(row.Sum(load => load.Watchers))
+            : ReportCells.Duration(row.Rate(load => load.DurationUs));
 
     private void WriteRow(JsonWriter json, TopRow row)
     {
@@ -70,8 +71,8 @@ internal sealed class LoadView(TopReport report, string by, bool isWide, bool is
 
     private string[] NamesOf(TopRow row) => by switch
     {
-        "caller" => [Cells.Name(row.Name), Cells.Name(row.Host)],
+        "caller" => [ReportCells.Name(row.Name), ReportCells.Name(row.Host)],
         "prefix" or "key" => [row.Prefix.IsEmpty ? "(all keys)" : row.KeyText(isHex)],
-        _ => [Cells.Name(row.Name)],
+        _ => [ReportCells.Name(row.Name)],
     };
 }

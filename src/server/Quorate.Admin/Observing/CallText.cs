@@ -25,18 +25,18 @@ internal static class CallText
 
     public static string[] CellsOf(string member, CallRecord call, bool withPhases, bool isHex)
     {
-        string revision = call.Revision == 0 ? Cells.None : call.Revision.ToString(CultureInfo.InvariantCulture);
-        string[] figures = withPhases ? [Cells.Duration(call.DurationUs), .. PhasesOf(call)] : [revision];
-        return [TimeOf(call.TimeUnixMs), Cells.Name(member), Cells.Name(call.User), Cells.Name(call.Address),
-            Cells.Name(call.Method), .. figures, Cells.Name(call.Outcome), DetailsOf(call, isHex)];
+        string revision = call.Revision == 0 ? ReportCells.None : call.Revision.ToString(CultureInfo.InvariantCulture);
+        string[] figures = withPhases ? [ReportCells.Duration(call.DurationUs), .. PhasesOf(call)] : [revision];
+        return [TimeOf(call.TimeUnixMs), ReportCells.Name(member), ReportCells.Name(call.User), ReportCells.Name(call.Address),
+            ReportCells.Name(call.Method), .. figures, ReportCells.Name(call.Outcome), DetailsOf(call, isHex)];
     }
 
     private static bool IsUncertain(CallRecord call) =>
         call is { Outcome: not "OK", Revision: 0 } && call.Kinds.Any(kind => kind is Kind.Write or Kind.Delete or Kind.Admin);
 
     private static string[] PhasesOf(CallRecord call) => call is { QueueUs: 0, CommitUs: 0, ApplyUs: 0 }
-        ? [Cells.None, Cells.None, Cells.None]
-        : [Cells.Duration(call.QueueUs), Cells.Duration(call.CommitUs), Cells.Duration(call.ApplyUs)];
+        ? [ReportCells.None, ReportCells.None, ReportCells.None]
+        : [ReportCells.Duration(call.QueueUs), ReportCells.Duration(call.CommitUs), ReportCells.Duration(call.ApplyUs)];
 
     private static string DetailsOf(CallRecord call, bool isHex)
     {
@@ -44,7 +44,7 @@ internal static class CallText
         string[] parts =
         [
             .. call.Keys.OrderByDescending(access => access.Action).Take(ShownKeys).Select(access => TextOf(call, access, isHex)),
-            more > 0 ? $"{more} more" : "", Cells.Text(call.Subject), Cells.Text(call.Error),
+            more > 0 ? $"{more} more" : "", ReportCells.Text(call.Subject), ReportCells.Text(call.Error),
             IsUncertain(call) ? "may have taken effect" : "",
             call.Repeats > 0 ? $"the last of {call.Repeats + 1} such calls" : "",
         ];
@@ -54,14 +54,14 @@ internal static class CallText
     private static string TextOf(CallRecord call, KeyAccess access, bool isHex)
     {
         ReadOnlySpan<byte> key = access.Key.Span, end = access.RangeEnd.Span;
-        string first = Cells.Key(key, isHex);
+        string first = ReportCells.Key(key, isHex);
         string range = end switch
         {
             [] => first,
             [0] => key is [] or [0] ? "all keys" : $"from {first}",
             [.. var stem, var last] when key.Length == end.Length && key.StartsWith(stem) && key[^1] + 1 == last =>
                 $"prefix {first}",
-            _ => $"from {first} to {Cells.Key(end, isHex)}",
+            _ => $"from {first} to {ReportCells.Key(end, isHex)}",
         };
         bool hasCount = access.Action == Action.Delete && call.Revision != 0 && (!end.IsEmpty || access.Deleted == 0);
         return $"{NameOf(access.Action)} {range}{(hasCount ? $" ({access.Deleted} deleted)" : "")}";

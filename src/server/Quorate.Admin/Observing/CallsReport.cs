@@ -11,7 +11,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     CallListRequest request)
 {
     private readonly (string Member, CallListResponse Response)[] _responses =
-        [.. members.Where(each => each.Response is not null).Select(each => (Cells.NameOf(each.Member), each.Response!))];
+        [.. members.Where(each => each.Response is not null).Select(each => (ReportCells.NameOf(each.Member), each.Response!))];
 
     public (string Member, CallRecord Call)[] Records => field ??=
     [
@@ -64,25 +64,25 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
                 + "shows the revision at which it was deleted.";
         }
 
-        foreach (string note in Cells.NotesOnMissing(members))
+        foreach (string note in ReportCells.NotesOnMissing(members))
         {
             yield return note;
         }
 
         if (_responses.Any(each => each.Response.IsOwnOnly))
         {
-            yield return Cells.OwnOnlyNote;
+            yield return ReportCells.OwnOnlyNote;
         }
 
         foreach ((string member, CallListResponse response) in _responses.Where(each => each.Response.Horizons.Count > 0))
         {
             IEnumerable<string> ends =
                 response.Horizons.Select(each => $"{CallText.NameOf(each.Kind)} until {CallText.TimeOf(each.TimeUnixMs)}");
-            yield return $"{Cells.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
+            yield return $"{ReportCells.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
         }
 
         IEnumerable<string> starts =
-            _responses.Select(each => $"{Cells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
+            _responses.Select(each => $"{ReportCells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
         yield return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
     }
 
@@ -96,7 +96,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
             return null;
         }
 
-        string key = Cells.Key(request.Key.Span, isHex: false);
+        string key = ReportCells.Key(request.Key.Span, isHex: false);
         long written = LastRevision(access => access.Action == Action.Put
             && (access.IsTruncated ? request.Key.Span.StartsWith(access.Key.Span) : access.Key == request.Key));
         long deleted = LastRevision(access => access.Deleted > 0 && (access.Key == request.Key || !access.RangeEnd.IsEmpty));
@@ -124,7 +124,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         }
         catch (EtcdException error)
         {
-            return [$"The members' disks and links could not be checked: {Cells.Text(error.Message)}."];
+            return [$"The members' disks and links could not be checked: {ReportCells.Text(error.Message)}."];
         }
     }
 }

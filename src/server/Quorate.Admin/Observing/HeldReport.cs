@@ -48,12 +48,14 @@ internal sealed class HeldReport(IReadOnlyList<(string Member, HeldResources? He
     ];
 
     public static string[] CellsOf(Holder holder) =>
-        [Cells.Name(holder.User), Cells.Name(holder.Host), .. Figures.Select(figure => Cells.Number(figure.Of(holder)))];
+        [ReportCells.Name(holder.User), ReportCells.Name(holder.Host),
+            .. Figures.Select(figure => ReportCells.Number(figure.Of(holder)))];
 
     public static string[] CellsOf(string member, RunningCall call, bool isHex) =>
     [
-        Cells.Duration(call.AgeMs * 1e3), Cells.Name(member), Cells.Name(call.User), Cells.Name(call.Address),
-        Cells.Name(call.Method), call.Key.IsEmpty ? Cells.None : Cells.Key(call.Key.Span, isHex),
+        ReportCells.Duration(call.AgeMs * 1e3), ReportCells.Name(member), ReportCells.Name(call.User),
+        ReportCells.Name(call.Address), ReportCells.Name(call.Method),
+        call.Key.IsEmpty ? ReportCells.None : ReportCells.Key(call.Key.Span, isHex),
     ];
 
     public IEnumerable<string> Highlights()
@@ -62,19 +64,19 @@ internal sealed class HeldReport(IReadOnlyList<(string Member, HeldResources? He
         {
             if (Holders.MaxBy(figure) is { } most && figure(most) >= (title == "Lagging" ? 1 : Many))
             {
-                yield return $"Most {name.Replace('_', ' ')}: {Cells.Who(most.User, most.Host)} ({figure(most)})";
+                yield return $"Most {name.Replace('_', ' ')}: {ReportCells.Who(most.User, most.Host)} ({figure(most)})";
             }
         }
 
         if (Calls is [(_, { AgeMs: >= LongMilliseconds } call), ..])
         {
-            yield return $"Oldest running call: {Cells.Name(call.Method)} from {Cells.Who(call.User, call.Address)} "
-                + $"({Cells.Duration(call.AgeMs * 1e3)})";
+            yield return $"Oldest running call: {ReportCells.Name(call.Method)} from {ReportCells.Who(call.User, call.Address)} "
+                + $"({ReportCells.Duration(call.AgeMs * 1e3)})";
         }
     }
 
     public IEnumerable<string> NotesOnVersions() => members.Where(each => each.Held is null).Select(each =>
-        $"{Cells.Name(each.Member)} runs an earlier release, which reports no keys, holders or running calls.");
+        $"{ReportCells.Name(each.Member)} runs an earlier release, which reports no keys, holders or running calls.");
 
     public IEnumerable<string> NotesOnHolders()
     {

@@ -96,7 +96,7 @@ internal static class SpaceReader
         {
             foreach (KeyValue pair in page.Kvs)
             {
-                tally.Add(pair.Key.Memory, Footprint.OfRevision(pair.Key.Length, pair.Value.Length, isLive: true));
+                tally.Add(pair.Key.Memory, SpaceTotals.OfRevision(pair.Key.Length, pair.Value.Length, isLive: true));
             }
 
             if (!page.More)

@@ -29,7 +29,8 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     public string Sort => sort;
 
     public HeldReport Held => field ??= new HeldReport(
-        [.. members.Where(each => each.Response is not null).Select(each => (Cells.NameOf(each.Member), each.Response!.Held))]);
+        [.. members.Where(each => each.Response is not null)
+            .Select(each => (ReportCells.NameOf(each.Member), each.Response!.Held))]);
 
     public string Summary
     {
@@ -51,7 +52,7 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     }
 
     public IEnumerable<TopRow> ByMember() => Rank(members.Where(each => each.Response is not null).Select(each =>
-        new TopRow { Name = Cells.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));
+        new TopRow { Name = ReportCells.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));
 
     public IEnumerable<TopRow> ByCaller(bool withHost) => Rank(
         from response in _responses
@@ -102,8 +103,8 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         if (Total.Sum(load => load.Conflicts) > 0
             && ByCaller(withHost: true).MaxBy(row => row.Rate(load => load.Conflicts)) is { } loser)
         {
-            yield return $"Most failed compare-and-swaps: {Cells.Who(loser.Name, loser.Host)} "
-                + $"({Cells.Number(loser.Rate(load => load.Conflicts))}/s)";
+            yield return $"Most failed compare-and-swaps: {ReportCells.Who(loser.Name, loser.Host)} "
+                + $"({ReportCells.Number(loser.Rate(load => load.Conflicts))}/s)";
         }
 
         foreach (string line in Held.Highlights())
@@ -115,15 +116,15 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     /// <summary>Says what the figures do not cover.</summary>
     public IEnumerable<string> Notes(TimeSpan window)
     {
-        List<string> notes = [.. Cells.NotesOnMissing(members)];
+        List<string> notes = [.. ReportCells.NotesOnMissing(members)];
         string[] shorter = [.. members.Where(each => each.Response?.DurationMs < window.TotalMilliseconds)
-            .Select(each => $"{Cells.Name(Cells.NameOf(each.Member))} {each.Response!.DurationMs / 1000}s")];
+            .Select(each => $"{ReportCells.Name(ReportCells.NameOf(each.Member))} {each.Response!.DurationMs / 1000}s")];
         if (shorter.Length > 0)
         {
             notes.Add($"The window is shorter after a start, or with very many prefixes: {string.Join(", ", shorter)}.");
         }
 
-        return IsOwnOnly ? notes.Append(Cells.OwnOnlyNote) : notes;
+        return IsOwnOnly ? notes.Append(ReportCells.OwnOnlyNote) : notes;
     }
 
     private static IEnumerable<TopRow> PartsOf(IEnumerable<(CallerLoad Caller, long Milliseconds)> callers) =>

@@ -34,18 +34,18 @@ internal sealed class TopRow
 
     public string[] Figures() =>
     [
-        Cells.Number(Rate(load => load.Calls)), Cells.Number(Rate(load => load.Writes)),
-        Cells.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
-        GoText.Size((long)Rate(load => load.ResponseBytes)), Cells.Duration(Rate(load => load.DurationUs)),
-        Cells.Number(Sum(load => load.Watchers)), Cells.Number(Rate(load => load.Conflicts)),
+        ReportCells.Number(Rate(load => load.Calls)), ReportCells.Number(Rate(load => load.Writes)),
+        ReportCells.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
+        GoText.Size((long)Rate(load => load.ResponseBytes)), ReportCells.Duration(Rate(load => load.DurationUs)),
+        ReportCells.Number(Sum(load => load.Watchers)), ReportCells.Number(Rate(load => load.Conflicts)),
     ];
 
-    public string KeyText(bool isHex) => Cells.Key(Prefix.Span, isHex) + (IsTruncated ? "..." : "");
+    public string KeyText(bool isHex) => ReportCells.Key(Prefix.Span, isHex) + (IsTruncated ? "..." : "");
 
     public string Mostly(bool isHex) => Parts switch
     {
-        [] => Cells.None,
-        [{ Prefix.IsEmpty: true } part, ..] => Cells.Name(part.Name),
-        [var part, ..] => $"{Cells.Name(part.Name)} {Cells.Key(part.Prefix.Span, isHex)}",
+        [] => ReportCells.None,
+        [{ Prefix.IsEmpty: true } part, ..] => ReportCells.Name(part.Name),
+        [var part, ..] => $"{ReportCells.Name(part.Name)} {ReportCells.Key(part.Prefix.Span, isHex)}",
     };
 }

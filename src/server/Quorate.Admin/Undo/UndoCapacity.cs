@@ -49,7 +49,7 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
     }
 
     private static long SizeOf(UndoStep step) =>
-        Footprint.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
+        SpaceTotals.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
 
     /// <summary>
     /// A leaf has whole pages and at least two rows, and is filled to nine tenths. A twentieth is added for the branches, because

@@ -130,7 +130,7 @@ internal sealed class BackupCatalog
                 Store.Delete($"{name}/{FileNames.Accepted}");
             }
 
-            var now = new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), 0);
+            var now = new BackupTime(time.GetUtcNow().ToUnixTimeMilliseconds(), 0);
             RecordFile.Write(Store, $"{name}/{FileNames.Accepted}", now, new FileHead { ClusterId = series.Head.ClusterId });
         }
     }

@@ -30,7 +30,8 @@ internal sealed class BackupSeries
 
         // Read each expiry marker to verify it. That is not necessary if the marker is the only file, because the whole series
         // has then expired and been deleted.
-        Expiries = [.. files.Keys.Select(ParseExpiry).OfType<Expiry>().Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
+        Expiries = [.. files.Keys.Select(ParseExpiry).OfType<ExpiryMarker>()
+            .Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
         Current = [.. files.Keys.Where(name => Expiries is not [.., var last] || !last.Covers(name))];
         Bases = [.. Current.Where(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal))
@@ -56,7 +57,7 @@ internal sealed class BackupSeries
     public IReadOnlyList<string> Current { get; }
 
     /// <summary>The expiry markers of the series, oldest first.</summary>
-    public IReadOnlyList<Expiry> Expiries { get; }
+    public IReadOnlyList<ExpiryMarker> Expiries { get; }
 
     /// <summary>The base snapshots that have not expired, oldest first.</summary>
     public IReadOnlyList<BaseFile> Bases { get; }
@@ -175,7 +176,7 @@ internal sealed class BackupSeries
 
     /// <summary>Returns the position that the last existing segment records at its end, with the time of that record.</summary>
     /// <exception cref="DamagedBackupException">That segment cannot be read.</exception>
-    public (Position Position, Stamp Time) ReadEnd()
+    public (Position Position, BackupTime Time) ReadEnd()
     {
         Segment last = Segments is [.., var newest] ? newest : throw new DamagedBackupException(Path, MissingEnd!);
         if (last.IsOld)
@@ -184,13 +185,13 @@ internal sealed class BackupSeries
         }
 
         return Read(last.Name, needsAccounts: false).LastOrDefault() is { Position: { } position } record
-            ? (position, Stamp.Of(record))
+            ? (position, BackupTime.Of(record))
             : throw new DamagedBackupException(PathOf(last.Name), "its last record is not a position");
     }
 
-    private static Expiry? ParseExpiry(string name) =>
+    private static ExpiryMarker? ParseExpiry(string name) =>
         FileNames.Parse(name) is (FileNames.Expired, [var revision, var number, var steady])
-            ? new Expiry(new BaseFile(revision, (int)number), steady)
+            ? new ExpiryMarker(new BaseFile(revision, (int)number), steady)
             : null;
 
     private static Segment? ParseSegment(string name)
@@ -211,7 +212,7 @@ internal sealed class BackupSeries
     /// </summary>
     public string? FindLaterFormat()
     {
-        long end = Expiries.Any(expiry => expiry.First == Expiry.Nothing) ? long.MaxValue : End;
+        long end = Expiries.Any(expiry => expiry.First == ExpiryMarker.Nothing) ? long.MaxValue : End;
         return Files.Keys.Where(name => FileNames.IsOfLaterFormat(name, end)).Select(PathOf).FirstOrDefault();
     }
 
@@ -245,7 +246,7 @@ internal sealed class BackupSeries
     /// Like <c>ReadEnd</c>, for segments of the old format, which record no position. The position is computed from the last
     /// segment with changes and the empty ones after it.
     /// </summary>
-    private (Position Position, Stamp Time) ReadOldEnd()
+    private (Position Position, BackupTime Time) ReadOldEnd()
     {
         var position = new Position { Revision = Segments[^1].Through, Sample = new Sample() };
         position.Base = Bases is [.., var newest] ? newest.Name : "";
@@ -257,6 +258,6 @@ internal sealed class BackupSeries
             position.Sample = KeySample.After(position.Sample, record.Changes?.Events ?? []);
         }
 
-        return (position, new Stamp(position.CompleteUntil, position.CompleteUntil));
+        return (position, new BackupTime(position.CompleteUntil, position.CompleteUntil));
     }
 }

@@ -44,7 +44,7 @@ internal static class RecordFile
     }
 
     /// <summary>Writes a file whose records all have one time.</summary>
-    public static void Write(IBackupStore store, string name, Stamp time, FileHead head, params Record[] others) =>
+    public static void Write(IBackupStore store, string name, BackupTime time, FileHead head, params Record[] others) =>
         Write(store, name, file => Array.ForEach([new Record { Head = head }, .. others], each => Append(file, time.Mark(each))));
 
     /// <summary>

@@ -15,7 +15,7 @@ internal static class AdministrationReader
     public static async Task<Administration> ReadAsync(SourceMember source, Administration? known, BackupClock clock,
         CancellationToken cancellation)
     {
-        Stamp asked = clock.Now;
+        BackupTime asked = clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         MemberListResponse members = await source.CallAsync((calls, options) =>
             new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), cancellation)

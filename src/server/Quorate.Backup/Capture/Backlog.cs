@@ -9,12 +9,12 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 /// <param name="complete">The moment before which all changes have been received.</param>
 /// <param name="first">The revision that the cluster had when the backup connected.</param>
-internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
+internal sealed class Backlog(BackupTime complete, long first, TimeSpan tick)
 {
-    private readonly Queue<(Stamp Time, long Revision)> _waiting = new();
+    private readonly Queue<(BackupTime Time, long Revision)> _waiting = new();
 
     /// <summary>Every change that was made before this moment has been received.</summary>
-    public Stamp Complete { get; private set; } = complete;
+    public BackupTime Complete { get; private set; } = complete;
 
     /// <summary>The number of checks in a row that have found the cluster ahead, with no change received in between.</summary>
     public int FruitlessChecks { get; private set; }
@@ -22,7 +22,7 @@ internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
     /// <summary>
     /// Records that the cluster was at a revision when it was asked, and which revision the backup has received by now.
     /// </summary>
-    public void Check(Stamp asked, long revision, long received)
+    public void Check(BackupTime asked, long revision, long received)
     {
         int fruitless = FruitlessChecks;
         _waiting.Enqueue((asked, revision));
@@ -33,7 +33,7 @@ internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
     public void Receive(long revision)
     {
         FruitlessChecks = 0;
-        while (_waiting.TryPeek(out (Stamp Time, long Revision) check) && check.Revision <= revision)
+        while (_waiting.TryPeek(out (BackupTime Time, long Revision) check) && check.Revision <= revision)
         {
             Complete = _waiting.Dequeue().Time;
         }
@@ -43,7 +43,7 @@ internal sealed class Backlog(Stamp complete, long first, TimeSpan tick)
     /// Returns the earliest time at which a revision that arrives late may have been made, by the host's present clock. Returns 0
     /// if the revision arrives without notable delay.
     /// </summary>
-    public long NotBefore(long revision, Stamp now)
+    public long NotBefore(long revision, BackupTime now)
     {
         // Use the larger delay of the two clocks. The steady clock misses the time in which the host was suspended, and the
         // host's clock may have been set back.

@@ -13,15 +13,15 @@ internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
     private readonly long _first = LastSteady(catalog) + 1 ?? Math.Max(time.GetUtcNow().ToUnixTimeMilliseconds(), 1);
     private readonly long _started = time.GetTimestamp();
 
-    public Stamp Now
+    public BackupTime Now
     {
         get
         {
             // If the process is paused between reading the two clocks, the host's clock would seem to have been set. So read both
             // again if this took long.
             long before = Steady;
-            var now = new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
-            return now.Steady - before < LongestReading ? now : new Stamp(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
+            var now = new BackupTime(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
+            return now.Steady - before < LongestReading ? now : new BackupTime(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
         }
     }
 
@@ -31,5 +31,5 @@ internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
     private static long? LastSteady(BackupCatalog catalog) => catalog.Histories.Reverse()
         .SelectMany(history => history.Segments.Select(segment => segment.Name).Reverse()
             .Concat(history.Bases.Select(file => file.InfoName).Reverse()).Select(name => history.TryRead(name, _ => true)))
-        .FirstOrDefault(record => record is not null) is { } last ? Stamp.Of(last).Steady : null;
+        .FirstOrDefault(record => record is not null) is { } last ? BackupTime.Of(last).Steady : null;
 }

@@ -132,10 +132,10 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         var catalog = BackupCatalog.LoadClaimed(store);
         BackupSeries? series = catalog.Histories.LastOrDefault();
         ReportState(catalog);
-        Stamp asked = run.Clock.Now;
+        BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        Continuation found = await Continuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false);
-        found = found.Position is not null && _lost is not null ? new Continuation(null, _lost) : found;
+        SeriesContinuation found = await SeriesContinuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false);
+        found = found.Position is not null && _lost is not null ? new SeriesContinuation(null, _lost) : found;
         if (found.Position is not { } position)
         {
             long keys = await source.CountKeysAsync(head.Revision, cancellation).ConfigureAwait(false);
@@ -158,14 +158,15 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         // already has, and not at the next one, because a compaction at exactly the start revision can drop that revision's
         // deletions unnoticed (spec 02 §1).
         using WatchReader watch = await source.WatchAsync(series.End.Revision, cancellation).ConfigureAwait(false);
-        Stamp asked = run.Clock.Now;
+        BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        if (await Continuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false) is not { Position: { } end })
+        if (await SeriesContinuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false)
+            is not { Position: { } end })
         {
             return;
         }
 
-        Stamp now = run.Clock.Now;
+        BackupTime now = run.Clock.Now;
         using var writer = new SegmentWriter(store, series.Head, end, series.Number, now);
         await using var jobs = new LongJobs(run, member, series, writer, head.Revision);
         _failures.Reset();
@@ -178,7 +179,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
     }
 
     /// <summary>Makes a series that begins where the cluster is now.</summary>
-    private void Begin(BackupCatalog catalog, Continuation why, ResponseHeader head, long keys, Stamp asked)
+    private void Begin(BackupCatalog catalog, SeriesContinuation why, ResponseHeader head, long keys, BackupTime asked)
     {
         string name = FileNames.OfHistory((catalog.All.LastOrDefault()?.Number ?? 0) + 1);
         string? inherited = catalog.Histories is [.., var before] ? catalog.WhyUnexpected(before) : null;

@@ -107,7 +107,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         Event[] news = [.. response.Events.SkipWhile(change => change.Kv.ModRevision <= writer.Revision)];
         if (news.Length > 0)
         {
-            Stamp now = run.Clock.Now;
+            BackupTime now = run.Clock.Now;
             writer.Add(news, !response.Fragment, now, backlog.NotBefore(news[0].Kv.ModRevision, now));
             backlog.Receive(writer.Revision);
             _metadata.Note(news);
@@ -167,7 +167,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
     /// </summary>
     private async Task CheckAsync(CancellationToken cancellation)
     {
-        Stamp asked = run.Clock.Now;
+        BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         if (head.ClusterId != writer.Head.ClusterId || head.Revision < writer.Revision || head.RaftTerm < writer.Position.Term)
         {
@@ -187,7 +187,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         _metadata.EndSegment();
         writer.Position.CompleteUntil = backlog.Complete.Wall;
         writer.Position.Base = series.NewestBase?.File.Name ?? writer.Position.Base;
-        Stamp now = run.Clock.Now;
+        BackupTime now = run.Clock.Now;
         run.Queue.Add(series, writer.Close(now));
         (_savedAt, _savedComplete) = (now.Steady, backlog.Complete.Wall);
     }

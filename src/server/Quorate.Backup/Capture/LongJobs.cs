@@ -23,7 +23,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     /// After a copy of the users and roles, or a hash, the next job of that kind waits this many times as long as the job took,
     /// but at most an hour.
     /// </summary>
-    private const int Restraint = 20;
+    private const int PauseFactor = 20;
 
     /// <summary>
     /// If the newest base snapshot's time is more than this many milliseconds in the future, the host's clock was set back, and a
@@ -54,7 +54,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     /// <param name="administration">What was last read of users and roles.</param>
     public void StartIfDue(Administration? administration)
     {
-        Stamp now = run.Clock.Now;
+        BackupTime now = run.Clock.Now;
         if (_job is not null)
         {
             return;
@@ -85,7 +85,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     {
         Result result = _job!.GetAwaiter().GetResult();
         Position position = writer.Position;
-        Stamp now = run.Clock.Now;
+        BackupTime now = run.Clock.Now;
         if (result.Hash is { } hash)
         {
             writer.Add(new Record { Hash = hash }, now);
@@ -136,11 +136,11 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     /// Whether a new base snapshot is needed. The age of the last one is the larger of those by the two clocks, because the
     /// steady clock misses the time between two runs, and the host's clock may have been set back.
     /// </summary>
-    private bool IsBaseDue(Stamp now) => series.NewestBase is not { Begun: { } last } newest
+    private bool IsBaseDue(BackupTime now) => series.NewestBase is not { Begun: { } last } newest
         || run.Retention.HasFoundDamaged(series.Name, newest.File) || last.Wall - now.Wall > Future
         || Math.Max(now.Wall - last.Wall, now.Steady - last.Steady) >= run.Options.BaseInterval.TotalMilliseconds;
 
-    private void Start(JobPace pace, Func<SourceMember, long, Task<Result>> job)
+    private void Start(JobSchedule pace, Func<SourceMember, long, Task<Result>> job)
     {
         EtcdClientOptions options = run.Options.Sources[(member + pace.Failures) % run.Options.Sources.Count];
         (long revision, Sample sample) = (writer.Revision, writer.Position.Sample.Clone());
@@ -158,7 +158,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         });
     }
 
-    private void Run(JobPace pace, string place, Func<Task<Result>> job) => _job = Task.Run(async () =>
+    private void Run(JobSchedule pace, string place, Func<Task<Result>> job) => _job = Task.Run(async () =>
     {
         long start = run.Clock.Now.Steady;
         try
@@ -167,7 +167,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
             if (result.NewBase is null)
             {
                 long now = run.Clock.Now.Steady;
-                pace.Succeed(pace == run.Bases ? now : now + Math.Min(Restraint * (now - start), HashInterval));
+                pace.Succeed(pace == run.Bases ? now : now + Math.Min(PauseFactor * (now - start), HashInterval));
             }
 
             return result;

@@ -54,7 +54,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
         }
     }
 
-    public void NoteSaved(BaseFile file, Stamp begun)
+    public void NoteSaved(BaseFile file, BackupTime begun)
     {
         lock (_gate)
         {
@@ -66,7 +66,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     }
 
     private static SavedBase Describe(BackupSeries stored, BaseFile file) =>
-        new(file, stored.ReadInfo(file) is { } info ? Stamp.Of(info) : null);
+        new(file, stored.ReadInfo(file) is { } info ? BackupTime.Of(info) : null);
 
     /// <summary>Changes count as saved only if there is a base snapshot to apply them to.</summary>
     private void ReportSaved()
@@ -79,5 +79,5 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     }
 
     /// <param name="Begun">When the snapshot was begun; null if its info file is missing or damaged.</param>
-    public sealed record SavedBase(BaseFile File, Stamp? Begun);
+    public sealed record SavedBase(BaseFile File, BackupTime? Begun);
 }

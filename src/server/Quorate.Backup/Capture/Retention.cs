@@ -18,7 +18,7 @@ namespace Quorate.Backup.Capture;
 internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, RunReport report) : IAsyncDisposable
 {
     /// <summary>
-    /// The longest time in milliseconds for which files stay after their <see cref="Expiry"/> marker was written. A copy or a
+    /// The longest time in milliseconds for which files stay after their <see cref="ExpiryMarker"/> was written. A copy or a
     /// restore that is running at that moment has this long to finish.
     /// </summary>
     private const long LongestGrace = 6 * 3_600_000;
@@ -64,7 +64,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         long now = clock.Now.Steady;
         foreach (BackupSeries series in catalog.All)
         {
-            foreach (Expiry due in series.Expiries
+            foreach (ExpiryMarker due in series.Expiries
                 .Where(expiry => needsRoom || now - expiry.Steady >= Grace).TakeLast(1))
             {
                 if (IsSafe(catalog, series, due))
@@ -82,11 +82,12 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
         foreach (BackupSeries series in catalog.Histories)
         {
-            foreach (Expiry expiry in FindFirstToKeep(catalog, series, now - _keep).Select(first => new Expiry(first, now))
+            foreach (ExpiryMarker expiry in FindFirstToKeep(catalog, series, now - _keep)
+                .Select(first => new ExpiryMarker(first, now))
                 .TakeWhile(each => series.Current.Any(each.Covers)).Where(each => IsSafe(catalog, series, each)).Take(1))
             {
                 // Read the clock again, because verifying the snapshot may have taken long, and the grace period begins only now.
-                Stamp marked = clock.Now;
+                BackupTime marked = clock.Now;
                 Expire(series, expiry with { Steady = marked.Steady }, marked, needsRoom);
             }
         }
@@ -107,9 +108,9 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         bool isReplaced = catalog.IsReplaced(series);
         bool mayBeUseless = series.Bases.Count == 0 && series != catalog.Histories[^1];
         if ((isReplaced || mayBeUseless) && series.Segments is [.., var last] && series.TryRead(last.Name, _ => true) is { } end
-            && Stamp.Of(end).Steady < limit && (isReplaced || end.Position?.Base == ""))
+            && BackupTime.Of(end).Steady < limit && (isReplaced || end.Position?.Base == ""))
         {
-            yield return Expiry.Nothing;
+            yield return ExpiryMarker.Nothing;
         }
 
         // Skip a snapshot that version 0.2.0 took after a rollback. It has no segment number, so the numbered segments that
@@ -117,7 +118,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         long numbered = series.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
         foreach (BaseFile file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
         {
-            if (series.ReadInfo(file) is { } info && Math.Max(Stamp.Of(info).Steady, info.Base.Saved) <= limit)
+            if (series.ReadInfo(file) is { } info && Math.Max(BackupTime.Of(info).Steady, info.Base.Saved) <= limit)
             {
                 yield return file;
             }
@@ -149,7 +150,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     /// Whether an expiry is safe: either it removes no base snapshot, or an intact snapshot remains to take the place of those
     /// that it removes.
     /// </summary>
-    private bool IsSafe(BackupCatalog catalog, BackupSeries series, Expiry expiry)
+    private bool IsSafe(BackupCatalog catalog, BackupSeries series, ExpiryMarker expiry)
     {
         if (!series.Files.Keys.Any(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal)
             && expiry.Covers(name)))
@@ -157,7 +158,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             return true;
         }
 
-        return expiry.First != Expiry.Nothing ? IsIntact(series, expiry.First) : catalog.Restorable
+        return expiry.First != ExpiryMarker.Nothing ? IsIntact(series, expiry.First) : catalog.Restorable
             .Where(later => later.Number > series.Number && catalog.WhyUnexpected(later) is null && !catalog.IsReplaced(later))
             .Any(later => later.Bases.Reverse().Any(file => IsIntact(later, file)));
     }
@@ -201,7 +202,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
     }
 
-    private void Expire(BackupSeries series, Expiry expiry, Stamp now, bool needsRoom)
+    private void Expire(BackupSeries series, ExpiryMarker expiry, BackupTime now, bool needsRoom)
     {
         try
         {
@@ -221,7 +222,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     /// Deletes the files that a marker covers. In the order of their names, base snapshots come before segments, so an
     /// interruption never leaves a snapshot without the changes after it.
     /// </summary>
-    private void Delete(BackupSeries series, Expiry expiry)
+    private void Delete(BackupSeries series, ExpiryMarker expiry)
     {
         string[] names = [.. series.Files.Keys.Where(expiry.Covers).Order(StringComparer.Ordinal)];
         foreach (string name in names.TakeWhile(_ => !_isEnded))

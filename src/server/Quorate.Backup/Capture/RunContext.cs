@@ -9,9 +9,9 @@ internal sealed record RunContext(IBackupStore Store, RunOptions Options, RunRep
 
     public SegmentQueue Queue => field ??= new(Store, Options, Report, Retention);
 
-    public JobPace Bases { get; } = new("snapshot", "take a base snapshot");
+    public JobSchedule Bases { get; } = new("snapshot", "take a base snapshot");
 
-    public JobPace Accounts { get; } = new("snapshot", "copy users and roles");
+    public JobSchedule Accounts { get; } = new("snapshot", "copy users and roles");
 
-    public JobPace Hashes { get; } = new("hash", "read the cluster's hash");
+    public JobSchedule Hashes { get; } = new("hash", "read the cluster's hash");
 }

@@ -12,7 +12,8 @@ namespace Quorate.Backup.Capture;
 /// <param name="head">What each segment begins with, apart from its revision.</param>
 /// <param name="position">Where the history ends, or begins if it is new.</param>
 /// <param name="number">The number of the last segment of the series; 0 if there is none.</param>
-internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position position, int number, Stamp start) : IDisposable
+internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position position, int number, BackupTime start)
+    : IDisposable
 {
     /// <summary>The size in bytes at which a segment counts as full and should be saved.</summary>
     private const long FullLength = 16 << 20;
@@ -32,8 +33,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     private Stream _records = new MemoryStream();
     private ScratchFile? _overflow;
     private Sample _sample = position.Sample;
-    private Stamp _from = start;
-    private Stamp _last = start;
+    private BackupTime _from = start;
+    private BackupTime _last = start;
     private long _after = position.Revision;
     private int _number = number;
     private long _changes;
@@ -65,7 +66,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// Whether the host's clock was set since the last record. Further records then get the time that the clock would have shown
     /// otherwise, until the segment is closed.
     /// </summary>
-    public bool WasClockSet(Stamp now) => Math.Abs(now.Wall - _last.Wall - (now.Steady - _last.Steady)) > SmallCorrection;
+    public bool WasClockSet(BackupTime now) => Math.Abs(now.Wall - _last.Wall - (now.Steady - _last.Steady)) > SmallCorrection;
 
     /// <summary>Adds changes, in the order in which the cluster sent them.</summary>
     /// <param name="events">At least one event. None may belong to a revision that is already complete.</param>
@@ -74,7 +75,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// If the changes arrive late, the earliest time at which they may have been made; otherwise 0.
     /// </param>
     /// <exception cref="SeriesLostException">A revision is missing.</exception>
-    public void Add(ArraySegment<Event> events, bool isWhole, Stamp now, long notBefore)
+    public void Add(ArraySegment<Event> events, bool isWhole, BackupTime now, long notBefore)
     {
         long last = events[^1].Kv.ModRevision;
         int whole = events.Count;
@@ -104,7 +105,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
 
     /// <summary>Adds a record that is not a change of keys, such as a lease or a hash.</summary>
     /// <param name="accountRows">As for <see cref="RecordFile.Append"/>.</param>
-    public void Add(Record record, Stamp now, Stream? accountRows = null)
+    public void Add(Record record, BackupTime now, Stream? accountRows = null)
     {
         Append(record, now, accountRows);
         _wholeLength = IsWhole ? _records.Length : _wholeLength;
@@ -118,7 +119,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     }
 
     /// <summary>Ends the segment, and begins the next. It must not be called in the middle of a revision.</summary>
-    public ClosedSegment Close(Stamp now)
+    public ClosedSegment Close(BackupTime now)
     {
         long sinceLast = now.Steady - _last.Steady;
         bool wasClockSet = WasClockSet(now);
@@ -130,7 +131,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
 
         // It is unknown when since the last record the clock was set. So the next segment also covers that period, by the new
         // setting of the clock.
-        _from = _last = wasClockSet ? new Stamp(Math.Max(now.Wall - sinceLast, 0), now.Steady - sinceLast) : _last;
+        _from = _last = wasClockSet ? new BackupTime(Math.Max(now.Wall - sinceLast, 0), now.Steady - sinceLast) : _last;
         if (_overflow is not null)
         {
             (_records, _overflow) = (new MemoryStream(), null);
@@ -156,7 +157,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         }
     }
 
-    private void Write(ArraySegment<Event> events, Stamp now, long notBefore)
+    private void Write(ArraySegment<Event> events, BackupTime now, long notBefore)
     {
         Append(new Record { Changes = new Changes { Events = { events }, NotBefore = notBefore } }, now);
         _sample = KeySample.After(IsWhole ? position.Sample : _sample, events);
@@ -172,7 +173,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// <summary>
     /// Appends a record with its time. That time is adjusted so that it never goes back and never jumps within a segment.
     /// </summary>
-    private void Append(Record record, Stamp now, Stream? accountRows = null)
+    private void Append(Record record, BackupTime now, Stream? accountRows = null)
     {
         if (IsEmpty)
         {

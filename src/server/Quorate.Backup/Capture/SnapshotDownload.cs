@@ -14,8 +14,8 @@ namespace Quorate.Backup.Capture;
 /// The rows of the snapshot's users and roles. Null if those changed while the snapshot began, because they might then not match
 /// <c>Administration</c>.
 /// </param>
-internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, Stamp Begun, Administration Administration,
-    ScratchFile? AccountRows) : IDisposable
+internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, BackupTime Begun,
+    Administration Administration, ScratchFile? AccountRows) : IDisposable
 {
     /// <param name="known">What was last read of users and roles.</param>
     /// <exception cref="IOException">The disk is full or fails, or the snapshot is damaged.</exception>
@@ -33,7 +33,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
             throw new IOException($"{name} is empty");
         }
 
-        Stamp begun = clock.Now;
+        BackupTime begun = clock.Now;
         Administration after = await AdministrationReader.ReadAsync(source, before, clock, cancellation).ConfigureAwait(false);
         long size = parts.Current.Blob.Length + (long)parts.Current.RemainingBytes;
         var file = ScratchFile.Create(store, size);

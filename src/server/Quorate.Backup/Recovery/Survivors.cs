@@ -93,7 +93,7 @@ internal sealed class Survivors
     /// what that member had acknowledged.
     /// </summary>
     public bool WasWiped(DirectoryReport report) => report.LastTerm <= 1
-        && Reports.Any(other => other.Cluster.StandingOf(report.MemberId) == Standing.Started && other.LastTerm > 1);
+        && Reports.Any(other => other.Cluster.StatusOf(report.MemberId) == MembershipStatus.Started && other.LastTerm > 1);
 
     public bool IsPresent(ulong id) => Whole.Any(report => report.MemberId == id);
 

@@ -39,7 +39,7 @@ internal static class BaseChoice
     {
         BaseFile[] all = [.. point.History.Bases.Where(file => file.Revision <= point.Revision)];
         ILookup<bool, BaseFile> later = all.ToLookup(file => point.Steady != 0 && file.Revision == point.Revision
-            && point.History.ReadInfo(file) is { } info && Stamp.Of(info).Steady > point.Steady);
+            && point.History.ReadInfo(file) is { } info && BackupTime.Of(info).Steady > point.Steady);
         return later[false].Reverse().Concat(later[true]);
     }
 }

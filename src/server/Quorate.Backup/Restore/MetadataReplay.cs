@@ -23,7 +23,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     /// <summary>The lease of each key that was put with one, by a hash of the key.</summary>
     private readonly Dictionary<UInt128, long> _leased = [];
     private readonly Dictionary<long, long> _seconds = [];
-    private readonly long _since = info is null ? 0 : Stamp.Of(info).Steady;
+    private readonly long _since = info is null ? 0 : BackupTime.Of(info).Steady;
     private readonly Administration? _ofBase = info?.Base.Administration;
 
     /// <summary>
@@ -91,7 +91,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             return;
         }
 
-        state.Read ??= Stamp.Of(record).At(_isPastChanges ? long.MaxValue : 0);
+        state.Read ??= BackupTime.Of(record).At(_isPastChanges ? long.MaxValue : 0);
         if (state.Read.Steady < _since)
         {
             return;

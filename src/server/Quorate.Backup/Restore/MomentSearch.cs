@@ -113,7 +113,7 @@ internal static class MomentSearch
 
         // The first snapshot may be ahead of the changes that the watch had delivered by that time. It can be used if it was
         // taken by then. Compare by the steady clock, because the host's clock may have been set in between.
-        bool wasTaken = series.ReadInfo(first) is { } info && Stamp.Of(info).Steady <= point.Steady;
+        bool wasTaken = series.ReadInfo(first) is { } info && BackupTime.Of(info).Steady <= point.Steady;
         return wasTaken ? point with { Revision = first.Revision } : throw new BackupException(
             $"{Moments.Text(time)} is revision {point.Revision}, and {series.Name} can be restored "
             + $"from revision {first.Revision} on");
@@ -142,7 +142,7 @@ internal static class MomentSearch
                 long revision = record.Changes?.Events[^1].Kv.ModRevision ?? 0;
                 if (segment == start && record.Time <= time)
                 {
-                    Stamp stamp = Stamp.Of(record);
+                    BackupTime stamp = BackupTime.Of(record);
                     long steady = stamp.Steady + time - stamp.Wall;
                     point = point with { Revision = Math.Max(point.Revision, revision), Steady = steady };
                 }
@@ -151,7 +151,7 @@ internal static class MomentSearch
                     // Keep the point's steady time before the start of the next segment. The steady clock stands still between
                     // two runs, so a reading of users in the first millisecond of the later run could otherwise count as before
                     // the point.
-                    long limit = Stamp.Of(record).Steady - (record.Time > time ? 1 : 0);
+                    long limit = BackupTime.Of(record).Steady - (record.Time > time ? 1 : 0);
                     point = record.Head is null ? point : point with { Steady = Math.Min(point.Steady, limit) };
                     found ??= revision > point.Revision ? WithNextChange(point, record, time) : null;
                 }

@@ -80,7 +80,7 @@ internal static class S3Clients
         catch (AmazonClientException error)
         {
             throw BackupException.InvalidArgument(
-                $"the AWS SDK cannot read the profile {name}: {ForeignProse.OfAwsProfile(error) ?? error.Message}");
+                $"the AWS SDK cannot read the profile {name}: {LibraryErrorText.OfAwsProfile(error) ?? error.Message}");
         }
     }
 

@@ -54,7 +54,7 @@ internal sealed class AccountFinder(Accounts accounts)
     }
 
     /// <summary>Returns what a request that ASP.NET handles is charged to.</summary>
-    public Charges ChargesOf(HttpContext http)
+    public ConnectionCharges ChargesOf(HttpContext http)
     {
         string? token = null;
         foreach (string name in TokenHeaders)

@@ -10,9 +10,10 @@ namespace Quorate.Http.Callers;
 /// <param name="caller">Who makes the calls that have no valid token.</param>
 internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting, Caller caller)
 {
-    private readonly Charges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting, caller);
-    private readonly Charges? _anonymous = certified is null ? finder.Anonymous.StartCharges(countWaiting, caller) : null;
-    private readonly Dictionary<string, Charges> _users = [];
+    private readonly ConnectionCharges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting, caller);
+    private readonly ConnectionCharges? _anonymous =
+        certified is null ? finder.Anonymous.StartCharges(countWaiting, caller) : null;
+    private readonly Dictionary<string, ConnectionCharges> _users = [];
 
     /// <summary>
     /// The latest valid token with its charges. It is cached because most connections use the same token for many calls.
@@ -28,11 +29,11 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
     /// </summary>
     public Caller Caller => _latest?.Charges.Caller ?? _own.Caller;
 
-    private Charges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
+    private ConnectionCharges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
 
     /// <summary>Returns what a call is charged to.</summary>
     /// <param name="token">The value of the call's token header; null if it has none.</param>
-    public Charges ChargesOf(string? token)
+    public ConnectionCharges ChargesOf(string? token)
     {
         if (token is null)
         {
@@ -51,7 +52,7 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
 
         lock (_users)
         {
-            if (!_users.TryGetValue(user, out Charges? charges))
+            if (!_users.TryGetValue(user, out ConnectionCharges? charges))
             {
                 _users[user] = charges = finder.Accounts.Of(user).StartCharges(countWaiting, caller.As(user));
             }
@@ -61,5 +62,5 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
         }
     }
 
-    private sealed record Login(string Token, Charges Charges);
+    private sealed record Login(string Token, ConnectionCharges Charges);
 }

@@ -70,7 +70,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     }
 
     /// <summary>Creates a server like <see cref="Build"/>, and starts it.</summary>
-    public async Task<WebApplication> StartAsync(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsGate gate,
+    public async Task<WebApplication> StartAsync(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsAcceptor gate,
         Action<WebApplication> map, Action<IServiceCollection>? addServices = null, Action<ListenOptions>? takeHttp2 = null)
     {
         WebApplication application = Build(urls, kind, gate, map, addServices, takeHttp2);
@@ -83,7 +83,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     /// <param name="map">Adds the request handlers.</param>
     /// <param name="addServices">Adds services that the handlers need.</param>
     /// <param name="takeHttp2">Configures an endpoint so that another server than Kestrel handles HTTP/2.</param>
-    public WebApplication Build(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsGate gate,
+    public WebApplication Build(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsAcceptor gate,
         Action<WebApplication> map, Action<IServiceCollection>? addServices = null, Action<ListenOptions>? takeHttp2 = null)
     {
         WebApplicationBuilder builder =
@@ -172,51 +172,51 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     };
 
     /// <summary>Listens on one address. The same port may be configured both with and without TLS.</summary>
-    private static void Listen(KestrelServerOptions kestrel, EtcdUrl[] urls, ListenerKind kind, TlsGate gate,
+    private static void Listen(KestrelServerOptions kestrel, EtcdUrl[] urls, ListenerKind kind, TlsAcceptor gate,
         Action<ListenOptions>? takeHttp2)
     {
         EndPoint place = BoundSockets.PlaceOf(urls[0]);
         bool isPlain = urls.Any(url => !url.IsTls), isTls = urls.Any(url => url.IsTls);
-        List<SplitSide> sides = [];
+        List<PortProtocol> sides = [];
         if (isPlain && kind != ListenerKind.ClientGrpc)
         {
-            sides.Add(SplitSide.Http1);
+            sides.Add(PortProtocol.Http1);
         }
 
         if (isPlain && kind is ListenerKind.Client or ListenerKind.ClientGrpc or ListenerKind.Interim)
         {
-            sides.Add(SplitSide.Http2);
+            sides.Add(PortProtocol.Http2);
         }
 
         if (isTls)
         {
-            sides.Add(SplitSide.Tls);
+            sides.Add(PortProtocol.Tls);
         }
 
-        foreach (SplitSide side in sides)
+        foreach (PortProtocol side in sides)
         {
             void Configure(ListenOptions endpoint)
             {
                 endpoint.Protocols = side switch
                 {
-                    SplitSide.Http1 => HttpProtocols.Http1,
-                    SplitSide.Http2 => HttpProtocols.Http2,
+                    PortProtocol.Http1 => HttpProtocols.Http1,
+                    PortProtocol.Http2 => HttpProtocols.Http2,
                     _ => ProtocolsWithTls(kind),
                 };
                 endpoint.Use(ConnectionGroup.Unwrap);
                 endpoint.Use(next => connection =>
                 {
                     connection.RemoteEndPoint = BoundSockets.Plain(connection.RemoteEndPoint);
-                    if (kind == ListenerKind.Peer || (side == SplitSide.Tls && takeHttp2 is not null))
+                    if (kind == ListenerKind.Peer || (side == PortProtocol.Tls && takeHttp2 is not null))
                     {
                         DirectOutput.Install(connection);
                     }
 
-                    return kind == ListenerKind.Interim && side == SplitSide.Http2
+                    return kind == ListenerKind.Interim && side == PortProtocol.Http2
                         ? Http2Refusal.SendAsync(connection)
                         : next(connection);
                 });
-                if (side == SplitSide.Tls)
+                if (side == PortProtocol.Tls)
                 {
                     gate.Guard(endpoint);
                 }

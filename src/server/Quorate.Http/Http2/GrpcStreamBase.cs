@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 /// A request and its response, as the gRPC method that handles it sees them. The thread that reads the connection delivers the
 /// request. Any thread may write the response, but only one at a time.
 /// </summary>
-internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : CallMemory(charges)
+internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charges) : CallMemory(charges)
 {
     /// <summary>The size of the prefix before each gRPC message in bytes: a compression flag and the length.</summary>
     public const int PrefixLength = 5;
@@ -125,7 +125,7 @@ internal abstract class GrpcStreamBase(RequestHead head, Charges charges) : Call
     public Reservation? Hold(IBody body)
     {
         _held = !IsResumable && body is ArrayBody { Size: > SmallResponse } ? Account.Reserve(BreakOff) : null;
-        return _held is null || _held.TryAdd(body.Size) ? _held : throw Shortage.Error();
+        return _held is null || _held.TryAdd(body.Size) ? _held : throw BudgetError.Error();
     }
 
     /// <summary>Copies the next piece of a body into the output for the client, and records that as progress.</summary>

@@ -77,7 +77,7 @@ internal sealed class ResponseWriter(
 
             if (stream.IsEvicted)
             {
-                throw Shortage.Error();
+                throw BudgetError.Error();
             }
 
             BeginResponse(stream);
@@ -187,7 +187,7 @@ internal sealed class ResponseWriter(
             if (stream is { Head.GrpcMethod.IsStream: false, IsTorn: false, Pending: null or { HasBegun: false } })
             {
                 stream.IsEvicted = true;
-                stream.Pending?.Done!.TrySetException(Shortage.Error());
+                stream.Pending?.Done!.TrySetException(BudgetError.Error());
                 stream.Pending = null;
                 return;
             }

@@ -18,7 +18,7 @@ internal sealed class ConnectionAcceptor
     private readonly Supervisor _supervisor;
     private readonly Socket _listener;
     private readonly SocketConnectionContextFactory _connections;
-    private readonly Dictionary<SplitSide, Channel<ConnectionContext>> _sides;
+    private readonly Dictionary<PortProtocol, Channel<ConnectionContext>> _sides;
     private readonly EndPoint _address;
 
     /// <summary>
@@ -27,7 +27,7 @@ internal sealed class ConnectionAcceptor
     private readonly ConnectionGroup? _group;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
-        Supervisor supervisor, bool givesSockets, IReadOnlyList<SplitSide> sides)
+        Supervisor supervisor, bool givesSockets, IReadOnlyList<PortProtocol> sides)
     {
         _listener = listener;
         _connections = connections;
@@ -81,7 +81,7 @@ internal sealed class ConnectionAcceptor
     {
         try
         {
-            SplitSide? side = _sides.Count == 1 ? _sides.Keys.Single() : await SideOfAsync(socket).ConfigureAwait(false);
+            PortProtocol? side = _sides.Count == 1 ? _sides.Keys.Single() : await SideOfAsync(socket).ConfigureAwait(false);
             if (side is null || !_sides.TryGetValue(side.Value, out Channel<ConnectionContext>? channel))
             {
                 socket.Dispose();
@@ -94,7 +94,7 @@ internal sealed class ConnectionAcceptor
                 socket.NoDelay = true;
             }
 
-            ConnectionContext connection = _group is not null && side == SplitSide.Http2
+            ConnectionContext connection = _group is not null && side == PortProtocol.Http2
                 ? new SocketConnectionContext(socket)
                 : _connections.Create(socket);
             connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
@@ -115,10 +115,10 @@ internal sealed class ConnectionAcceptor
         }
     }
 
-    private static async Task<SplitSide?> SideOfAsync(Socket socket)
+    private static async Task<PortProtocol?> SideOfAsync(Socket socket)
     {
         using var patience = new CancellationTokenSource(s_timeout);
-        return await FirstBytes.SideOfAsync(socket, patience.Token).ConfigureAwait(false);
+        return await ProtocolDetector.SideOfAsync(socket, patience.Token).ConfigureAwait(false);
     }
 
     private sealed class SideListener(ConnectionAcceptor acceptor, SplitEndPoint endpoint) : IConnectionListener

@@ -9,7 +9,7 @@ namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Lets several servers share a port, for example for gRPC, HTTP/1.1 and TLS. The first bytes of a connection decide which server
-/// gets it (<see cref="FirstBytes"/>).
+/// gets it (<see cref="ProtocolDetector"/>).
 /// </summary>
 /// <param name="limit">The limit of concurrent connections, shared by all ports.</param>
 /// <param name="givesSockets">True if the HTTP/2 server uses the sockets directly instead of Kestrel's transport.</param>

@@ -83,7 +83,7 @@ internal sealed class CompressedBody : IBody, IDisposable
 
         if (!_bytes.TryRead(_sent - _prefix.Length, span))
         {
-            throw Shortage.Error();
+            throw BudgetError.Error();
         }
 
         _sent += span.Length;

@@ -53,7 +53,7 @@ internal static class MessageCompression
 
             if (!output.TryAppend(piece.AsSpan(0, count)))
             {
-                throw Shortage.Error();
+                throw BudgetError.Error();
             }
 
             await job.TurnAsync();
@@ -61,7 +61,7 @@ internal static class MessageCompression
         }
 
         call.Stream.Release(StateSize);
-        return output.Take() ?? throw Shortage.Error();
+        return output.Take() ?? throw BudgetError.Error();
     }
 
     /// <summary>Fills the space unless the message ends first. Returns the number of bytes.</summary>

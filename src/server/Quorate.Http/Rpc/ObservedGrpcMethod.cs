@@ -22,7 +22,7 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
     public sealed override void RefuseTooLarge(GrpcStreamBase stream, long size) =>
         Refuse(stream, MessagePrefix.TooLarge(size, observer.MaxReceiveBytes));
 
-    public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, Shortage.Status);
+    public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, BudgetError.Status);
 
     /// <summary>Ends a call that has not started with an error.</summary>
     protected virtual void Refuse(GrpcStreamBase stream, Status error)

@@ -95,6 +95,6 @@ internal sealed class TlsAttempt
         OpenSslReason.UnsupportedProtocol => "tls: client offered only unsupported versions",
         OpenSslReason.NoPeerCertificate => NoCertificate,
         OpenSslReason.NoSharedCipher => "tls: no cipher suite supported by both client and server",
-        _ => TlsAlert.Of(failure) ?? ForeignProse.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
+        _ => TlsAlert.Of(failure) ?? LibraryErrorText.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
     };
 }

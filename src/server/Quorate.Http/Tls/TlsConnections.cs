@@ -157,7 +157,7 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
 
     /// <param name="Issuer">The subject of the CA.</param>
     /// <param name="Accepted">A time at which the certificate was valid, in UTC.</param>
-    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, Expiry Expiry, bool HoldsSecret,
+    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, CertificateExpiry Expiry, bool HoldsSecret,
         DateTime Accepted)
     {
         public bool IsDialed { get; init; }
@@ -166,8 +166,8 @@ internal sealed class TlsConnections(TimeSpan memory, TimeProvider time)
 
         public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
             new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
-                Expiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance), Identity.IsOfHolder(certificate),
-                DateTime.UtcNow);
+                CertificateExpiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance),
+                Identity.IsOfHolder(certificate), DateTime.UtcNow);
 
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }

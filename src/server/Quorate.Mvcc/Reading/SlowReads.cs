@@ -8,7 +8,8 @@ namespace Quorate.Mvcc.Reading;
 /// rest is too large for that, the client may continue as long as it receives at least 1 MiB in ten seconds. Otherwise its
 /// response is ended.
 /// </summary>
-/// <remarks>It serves callers of <see cref="RangeResult.SendSlowly"/>. The server itself uses <see cref="OldStates"/>.</remarks>
+/// <remarks>It serves callers of <see cref="RangeResult.SendSlowly"/>. The server itself uses
+/// <see cref="StateReclaimer"/>.</remarks>
 /// <param name="memory">The total size of all copies in bytes; null for 1/16 of the memory available to the process.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SlowReads(TimeProvider time, long? memory = null)

@@ -5,12 +5,12 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// Keeps a state of the store for work that may take long. <see cref="OldStates"/> can end it between any two steps, so the state
-/// may be used only inside <see cref="Enter"/>.
+/// Keeps a state of the store for work that may take long. <see cref="StateReclaimer"/> can end it between any two steps, so
+/// the state may be used only inside <see cref="Enter"/>.
 /// </summary>
 internal abstract class StateHold : IDisposable
 {
-    private OldStates? _states;
+    private StateReclaimer? _states;
     private Exception? _failure;
 
     /// <summary>Raised on another thread when the hold was ended from outside.</summary>
@@ -26,12 +26,12 @@ internal abstract class StateHold : IDisposable
     /// Whether the holder has made no progress for so long that it will probably never continue. Holds for watchers override
     /// this, because watchers often pause and continue.
     /// </summary>
-    public virtual bool IsAbandoned => Idle > OldStates.AbandonedAfter;
+    public virtual bool IsAbandoned => Idle > StateReclaimer.AbandonedAfter;
 
-    /// <summary>The time since the last progress. <see cref="OldStates"/> counts it up.</summary>
+    /// <summary>The time since the last progress. <see cref="StateReclaimer"/> counts it up.</summary>
     public TimeSpan Idle { get; set; }
 
-    /// <summary>For how long the state has not been the newest. <see cref="OldStates"/> counts it up.</summary>
+    /// <summary>For how long the state has not been the newest. <see cref="StateReclaimer"/> counts it up.</summary>
     public TimeSpan Age { get; set; }
 
     /// <summary>The read transaction that keeps pages of the database from being reused; null once the hold has ended.</summary>
@@ -49,7 +49,7 @@ internal abstract class StateHold : IDisposable
     /// Subjects the hold to the limits of <c>OldStates</c>. It must be called before the holder waits for anything, or the state
     /// could be kept without limit. Further calls do nothing.
     /// </summary>
-    public void Register(OldStates states)
+    public void Register(StateReclaimer states)
     {
         if (_states is null)
         {

@@ -27,7 +27,7 @@ internal sealed class Backlog(WatchFeed feed, Account account)
 
     private readonly Lock _lock = new();
     private readonly Queue<(IEnumerator<int> Steps, long Bytes)> _work = new();
-    private readonly Tally _memory = account.CountQueue(evict: null);
+    private readonly ByteCounter _memory = account.CountQueue(evict: null);
 
     /// <summary>
     /// The gap at the end of the queue, which further revisions may still extend. It is null if the queue is empty or ends with

@@ -7,8 +7,8 @@ namespace Quorate.Mvcc.Watching;
 
 /// <summary>
 /// Keeps a view of the rows from before each compaction, so that watchers which were behind can still read the compacted
-/// revisions. <see cref="OldStates"/> limits the disk space and memory that these views keep. If it ends a view, the watchers
-/// that needed it are cancelled as compacted. It is thread-safe.
+/// revisions. <see cref="StateReclaimer"/> limits the disk space and memory that these views keep. If it ends a view, the
+/// watchers that needed it are cancelled as compacted. It is thread-safe.
 /// </summary>
 /// <param name="isNeeded">
 /// Returns whether a watcher may still read a revision from the first argument up to, but not including, the second.

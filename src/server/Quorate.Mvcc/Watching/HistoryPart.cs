@@ -122,7 +122,7 @@ internal sealed class HistoryPart : IDisposable
         long start = Stopwatch.GetTimestamp();
         try
         {
-            StoreReading reading = hub.Keyspace.BeginRead();
+            ReaderView reading = hub.Keyspace.BeginRead();
             (BackendView Rows, long, long)? kept = _from < reading.Compacted ? hub.History.Find(_from) : null;
             try
             {

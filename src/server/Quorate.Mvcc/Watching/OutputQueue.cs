@@ -23,7 +23,7 @@ internal sealed class OutputQueue
     private const int Overhead = 96;
 
     private readonly WatchFeed _feed;
-    private readonly Tally _memory;
+    private readonly ByteCounter _memory;
     private readonly Queue<Entry> _outputs = [];
 
     /// <summary>The events of the last response. The following responses with the same events take no memory for them.</summary>

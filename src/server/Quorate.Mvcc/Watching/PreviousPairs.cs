@@ -40,7 +40,7 @@ internal sealed class PreviousPairs : IDisposable
     /// Returns the encoded pair that an event has replaced; the same each time. It is empty if the key did not exist, or if that
     /// revision was compacted before this object was created.
     /// </summary>
-    /// <exception cref="EtcdException"><see cref="OldStates"/> has ended the read.</exception>
+    /// <exception cref="EtcdException"><see cref="StateReclaimer"/> has ended the read.</exception>
     public ReadOnlySpan<byte> Of(WatchEvent change)
     {
         long at = change.Revision - 1;

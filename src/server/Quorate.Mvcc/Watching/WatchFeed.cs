@@ -40,7 +40,7 @@ internal sealed class WatchFeed
     private const int StepCost = 128;
 
     private readonly HashSet<WatchStream> _streams = [];
-    private readonly Tally _watcherMemory;
+    private readonly ByteCounter _watcherMemory;
     private IEnumerator<int>? _work;
 
     /// <summary>The revision that the feed has reached in its backlog. All earlier revisions have been handled.</summary>

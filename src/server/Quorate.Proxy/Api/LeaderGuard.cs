@@ -19,7 +19,7 @@ internal sealed class LeaderGuard(EtcdClient client, Supervisor supervisor)
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    private readonly LeaderLoss _loss = new(() => HasLeaderAsync(client), s_pause, TimeProvider.System, supervisor);
+    private readonly LeaderLossNotifier _loss = new(() => HasLeaderAsync(client), s_pause, TimeProvider.System, supervisor);
 
     /// <summary>Whether a client requires a leader with these headers.</summary>
     public static bool IsRequiredBy(Metadata headers) => headers.GetValue(Header) == "true";
@@ -33,7 +33,7 @@ internal sealed class LeaderGuard(EtcdClient client, Supervisor supervisor)
             return;
         }
 
-        using LeaderLoss.Subscription subscription = _loss.Subscribe();
+        using LeaderLossNotifier.Subscription subscription = _loss.Subscribe();
         CancellationToken lost = subscription.Lost;
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken, lost);
         try

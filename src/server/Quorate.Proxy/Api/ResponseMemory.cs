@@ -57,7 +57,7 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Whether responses may reach the client unchanged.</summary>
     public bool MayRelay { get; init; }
 
-    /// <summary>The bytes that the <see cref="WideLane"/> has reserved for the call.</summary>
+    /// <summary>The bytes that the <see cref="WideWindowPool"/> has reserved for the call.</summary>
     public int WideWindow { get; init; }
 
     /// <summary>The type of the responses.</summary>

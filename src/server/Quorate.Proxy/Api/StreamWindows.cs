@@ -14,7 +14,9 @@ internal static class StreamWindows
     /// <summary>How far .NET may widen an ordinary stream that is read quickly.</summary>
     public const int Grown = 512 * 1024;
 
-    /// <summary>The fixed window in the <see cref="WideLane"/>. By default, Linux's TCP sends no more per round trip.</summary>
+    /// <summary>
+    /// The fixed window in the <see cref="WideWindowPool"/>. By default, Linux's TCP sends no more per round trip.
+    /// </summary>
     public const int Wide = 4 * 1024 * 1024;
 
     private const string Settings = "System.Net.Http.HttpConnectionSettings, System.Net.Http";

@@ -16,7 +16,7 @@ namespace Quorate.Proxy.Api;
 /// budget.
 /// </summary>
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
-internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideLane? wide = null)
+internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowPool? wide = null)
 {
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
@@ -115,7 +115,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
         catch (Exception) when (memory.WasEvicted)
         {
-            throw Shortage.Error();
+            throw BudgetError.Error();
         }
         catch (RpcException error)
         {

@@ -47,7 +47,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly Http2Server _http2;
     private Task _registering = Task.CompletedTask;
 
-    private ProxyServer(GrpcProxyOptions options, MemberSide members, ListenSide clients, EtcdLog log)
+    private ProxyServer(GrpcProxyOptions options, UpstreamSettings members, ListenerSettings clients, EtcdLog log)
     {
         _client = members.CreateClient(StreamWindows.Narrow);
         _renewing = members.CreateClient(StreamWindows.Narrow);
@@ -67,7 +67,7 @@ internal sealed class ProxyServer : IAsyncDisposable
         _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
         _registration = new Registration(Keys, options.AdvertisedUrl, options.ResolverPrefix.TrimEnd('/'),
             TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
-        var lane = new WideLane(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
+        var lane = new WideWindowPool(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
         var calls = new GrpcDispatcher(MakeMethods(lane, options.LogsCalls ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             clients.Limits, new AccountFinder(_accounts));
@@ -81,18 +81,19 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     public static async Task<ProxyServer> StartAsync(GrpcProxyOptions options, EtcdLog log, CancellationToken cancellation)
     {
-        ListenSide clients = ListenSide.From(options.Listen, options.Discovery.TrustedCaFile, log);
+        ListenerSettings clients = ListenerSettings.From(options.Listen, options.Discovery.TrustedCaFile, log);
         using var sockets = new BoundSockets(reusesPort: false);
         try
         {
             sockets.Bind(clients.Urls);
             log.Info("listening for gRPC proxy client requests", ("address", options.Listen.Address));
-            MemberSide members = await MemberSide.FromAsync(options.Upstream, options.Discovery, log).ConfigureAwait(false);
+            UpstreamSettings members =
+                await UpstreamSettings.FromAsync(options.Upstream, options.Discovery, log).ConfigureAwait(false);
             var server = new ProxyServer(options, members, clients, log);
             var listeners = new HttpListeners(sockets, server.Supervisor, log);
             listeners.RegisterMetrics(server._metrics.Registry);
             FairScheduler.Shared.Prepare();
-            var gate = new TlsGate(clients.Tls, "client", checksAddress: false, log);
+            var gate = new TlsAcceptor(clients.Tls, "client", checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
                 application => application.Run(server._http.HandleAsync),
                 takeHttp2: endpoint => Http2HandOver.Attach(endpoint, () => server._http2)).ConfigureAwait(false));
@@ -136,7 +137,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     }
 
     /// <param name="log">The log for calls; null to log none.</param>
-    private GrpcMethodTable MakeMethods(WideLane lane, EtcdLog? log)
+    private GrpcMethodTable MakeMethods(WideWindowPool lane, EtcdLog? log)
     {
         var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards, lane);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);

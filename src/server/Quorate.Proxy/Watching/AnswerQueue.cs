@@ -17,7 +17,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     private const int Overhead = 200;
 
     private readonly Lock _lock = new();
-    private readonly Tally _memory = account.CountQueue(evict);
+    private readonly ByteCounter _memory = account.CountQueue(evict);
     private readonly Channel<(WatchResponse Response, bool MaySplit, long Size)> _answers =
         Channel.CreateUnbounded<(WatchResponse, bool, long)>(new UnboundedChannelOptions { SingleReader = true });
 
@@ -81,7 +81,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     /// </summary>
     public async Task SendAllAsync(Func<WatchResponse, bool, Task> send, CancellationToken cancellation)
     {
-        var pace = new Pace(account);
+        var pace = new LoopPacer(account);
         while (true)
         {
             await SendAsync(await pace.NextAsync(_answers.Reader.ReadAsync(cancellation)).ConfigureAwait(false))
@@ -104,7 +104,7 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
         }
     }
 
-    /// <inheritdoc cref="Tally.Touch"/>
+    /// <inheritdoc cref="ByteCounter.Touch"/>
     public void Touch() => _memory.Touch();
 
     public void Dispose()

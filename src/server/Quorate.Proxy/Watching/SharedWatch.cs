@@ -150,7 +150,7 @@ internal sealed class SharedWatch
     private async Task RunAsync()
     {
         ResponseMemory.Current = _memory;
-        var pace = new Pace(_memory.Account);
+        var pace = new LoopPacer(_memory.Account);
         try
         {
             while (await pace.NextAsync<WatchResponse>(new(_reader.ReadAsync())).ConfigureAwait(false) is

@@ -5,6 +5,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Starting;
@@ -39,7 +40,7 @@ internal sealed class Applier : Worker
     private readonly WorkQueue<object> _queue = new();
     private readonly List<PendingCall> _finished = [];
     private readonly DatabaseCommitter _committer;
-    private readonly Batches _batches;
+    private readonly BatchPolicy _batches;
     private readonly Snapshots _snapshots;
     private readonly CompactionSteps _compaction;
     private readonly StoredIndexSchedule _storedIndex;
@@ -53,7 +54,7 @@ internal sealed class Applier : Worker
     private readonly ulong _memberId;
     private readonly CommitTimes _commitTimes;
     private readonly AppliedWaiters _waiters;
-    private readonly Completions _completions;
+    private readonly CompletionRunner _completions;
     private readonly MemberState _state;
     private readonly MemberLog _log;
     private readonly TimeProvider _time;
@@ -65,14 +66,14 @@ internal sealed class Applier : Worker
     private long _ownEntries;
     private volatile bool _isApplying;
 
-    public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Bootstrapped start)
+    public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, BootstrapResult start)
         : base("applier")
     {
         ReplicatedState = stores;
         Inbox = local.Inbox;
         _committer = committer;
         committer.Applier = this;
-        _batches = new Batches(local, stores.Backend, committer, Describe);
+        _batches = new BatchPolicy(local, stores.Backend, committer, Describe);
         _v2 = new V2KeysGuard(local, stores.Cluster);
         _snapshots = new Snapshots(local, stores, start, _batches, _v2);
         _compaction = new CompactionSteps(local, stores, committer, _batches);

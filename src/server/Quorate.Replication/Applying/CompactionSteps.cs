@@ -1,6 +1,7 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
+using Quorate.Replication.Context;
 using Quorate.Server.Operations;
 
 namespace Quorate.Replication.Applying;
@@ -9,7 +10,8 @@ namespace Quorate.Replication.Applying;
 /// Runs the applier's part of a compaction, which removes old revisions from the state in memory, in short steps between entries.
 /// The committer's part is to read the database and find the obsolete rows.
 /// </summary>
-internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, Batches batches)
+internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer,
+    BatchPolicy batches)
 {
     /// <summary>The number of keys whose old revisions one step removes. Writes wait for it, some 0.2 ms.</summary>
     private const int KeysCompacted = 256;

@@ -1,5 +1,6 @@
 using Quorate.Raft;
 using Quorate.Raft.Quorum;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Membership;

@@ -1,6 +1,7 @@
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;

@@ -3,6 +3,7 @@ using Google.Protobuf.Collections;
 using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

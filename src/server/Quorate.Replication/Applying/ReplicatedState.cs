@@ -5,6 +5,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

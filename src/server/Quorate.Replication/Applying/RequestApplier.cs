@@ -4,6 +4,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
@@ -18,7 +19,8 @@ namespace Quorate.Replication.Applying;
 /// the next start completes the replacement. In any other order, a crash could leave a gap between the database and the first
 /// entry of the log.
 /// </remarks>
-internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Bootstrapped start, Batches batches, V2KeysGuard v2)
+internal sealed class Snapshots(MemberContext local, ReplicatedState stores, BootstrapResult start, BatchPolicy batches,
+    V2KeysGuard v2)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;

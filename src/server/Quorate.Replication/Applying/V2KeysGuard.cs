@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -33,7 +34,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
     /// </summary>
     private void StopOrReport(string place, ulong index)
     {
-        if (cluster.View.StandingOf(local.Id) != Standing.Started)
+        if (cluster.View.StatusOf(local.Id) != MembershipStatus.Started)
         {
             throw new MemberFailedException(V2Keys.Refusal(place));
         }

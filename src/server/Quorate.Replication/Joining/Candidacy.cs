@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -19,13 +20,13 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(30);
 
     private readonly SpareCopy _copy = SpareCopy.In(options);
-    private readonly HostRun _run = settings.Run ?? new HostRun(options.Time);
+    private readonly ProcessState _run = settings.Run ?? new ProcessState(options.Time);
     private (SpareOfferRequest Offer, MemberListing Listing, List<MemberListing> Answers, long At)? _idle;
     private long? _needlessSince;
     private bool _isPaused;
 
     /// <summary>The result of the last checks, which the next offer reports.</summary>
-    public Fitness Fitness { get; set; } = new();
+    public HostCapacity Capacity { get; set; } = new();
 
     /// <summary>
     /// Whether the spare may skip its checks between offers. That needs voters that all recognize such an offer, and give it no
@@ -46,7 +47,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
 
         _idle = null;
         SpareOfferRequest offer = idle.Offer.Clone();
-        (offer.Spare, offer.IdleVotersDigest) = (Describe(), Succession.DigestOf(idle.Listing.Members));
+        (offer.Spare, offer.IdleVotersDigest) = (Describe(), SeatHandover.DigestOf(idle.Listing.Members));
         if (options.Time.GetElapsedTime(idle.At) < s_checkInterval
             && await AskVotersAsync(offer, idle.Listing, idle.Answers, cancellation).ConfigureAwait(false)
                 is { Outcome: Decision.NoPlace } decision)
@@ -61,7 +62,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         CancellationToken cancellation)
     {
         const int MaxLength = 600;
-        Fitness = new Fitness(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
+        Capacity = new HostCapacity(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
         try
         {
             var offer = new SpareOfferRequest { Spare = Describe(), ClusterId = listing.ClusterId };
@@ -153,7 +154,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
 
     private Spare Describe()
     {
-        string obstacle = _run.IsDrained ? Placement.Drained : Fitness.Obstacle;
+        string obstacle = _run.IsDrained ? Placement.Drained : Capacity.Obstacle;
         return new Spare
         {
             Name = options.Name,
@@ -163,7 +164,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
             Voters = obstacle.Length > 0 ? 0 : Math.Max(settings.Voters, _copy.FormerVoters),
             ReplaceDeadAfterMs = obstacle.Length > 0 ? 0 : (long)settings.ReplaceDeadAfter.TotalMilliseconds,
             Obstacle = obstacle,
-            Doubt = Fitness.Doubt,
+            Doubt = Capacity.Doubt,
             UptimeMs = (long)_run.Uptime.TotalMilliseconds,
         };
     }
@@ -173,16 +174,16 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         List<MemberListing> answers, CancellationToken cancellation)
     {
         // Behind a load balancer, the endpoint at which a member has responded may lead to another one.
-        List<Task<Outcome<SpareOfferResponse>>> asked = [.. listing.Members.Where(member => !member.IsLearner)
+        List<Task<EndpointResult<SpareOfferResponse>>> asked = [.. listing.Members.Where(member => !member.IsLearner)
             .SelectMany(voter => answers.Find(answer => answer.MemberId == voter.Id) is { } answer ? [answer.Endpoint]
                 : voter.ClientUrls.Select(url => new JoinEndpoint(url)))
             .Select(endpoint =>
-                Outcome<SpareOfferResponse>.OfAsync(endpoint, at => network.OfferAsync(at, offer, cancellation)))];
-        List<Outcome<SpareOfferResponse>> failures = [];
+                EndpointResult<SpareOfferResponse>.OfAsync(endpoint, at => network.OfferAsync(at, offer, cancellation)))];
+        List<EndpointResult<SpareOfferResponse>> failures = [];
         _isPaused = false;
         while (asked.Count > 0)
         {
-            Outcome<SpareOfferResponse> outcome = await asked.TakeFirstAsync().ConfigureAwait(false);
+            EndpointResult<SpareOfferResponse> outcome = await asked.TakeFirstAsync().ConfigureAwait(false);
             _run.IsDrained |= outcome.Answer is { IsDrained: true };
             _isPaused |= outcome.Answer is { IsPaused: true };
             if (outcome.Answer is { Outcome: not Decision.NotLeader } decision)

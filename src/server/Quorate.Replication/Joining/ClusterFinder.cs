@@ -1,4 +1,5 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -34,11 +35,11 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     /// Returns whether an address is to be asked; null asks all. A member that is starting excludes its own address, where it
     /// would wait in vain.
     /// </param>
-    public async Task<(List<MemberListing> Answers, List<Outcome<MemberListing>> Failures)> AskAllAsync(IEnumerable<string> urls,
-        CancellationToken cancellation, Func<JoinEndpoint, bool>? selects = null)
+    public async Task<(List<MemberListing> Answers, List<EndpointResult<MemberListing>> Failures)> AskAllAsync(
+        IEnumerable<string> urls, CancellationToken cancellation, Func<JoinEndpoint, bool>? selects = null)
     {
         HashSet<JoinEndpoint> failed = ++_looks % PatientLooks == 0 ? [] : _failed;
-        Outcome<MemberListing>[] outcomes = await Outcome<MemberListing>.OfAllAsync(network, urls, endpoint =>
+        EndpointResult<MemberListing>[] outcomes = await EndpointResult<MemberListing>.OfAllAsync(network, urls, endpoint =>
             network.ListAsync(endpoint, isLinearizable: false, failed.Contains(endpoint) ? s_shortTimeout : s_timeout,
                 cancellation), cancellation, selects).ConfigureAwait(false);
         List<MemberListing> answers = [.. outcomes.Select(each => each.Answer).OfType<MemberListing>()];

@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -14,13 +15,13 @@ internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwo
 
     public async Task<HostState> AskAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
-        Task<Outcome<MemberListing>> ListAsync(bool isLinearizable, TimeSpan limit) =>
-            Outcome<MemberListing>.OfAsync(endpoint, at => network.ListAsync(at, isLinearizable, limit, cancellation));
+        Task<EndpointResult<MemberListing>> ListAsync(bool isLinearizable, TimeSpan limit) =>
+            EndpointResult<MemberListing>.OfAsync(endpoint, at => network.ListAsync(at, isLinearizable, limit, cancellation));
 
         IReadOnlyList<string> likely = own.Members.FirstOrDefault(member => endpoint.IsAmong(member.ClientUrls))?.PeerUrls
             ?? GuessPeerUrls(endpoint);
         Task<RemoteCluster?> atPeerPort = transport.AskAsync([.. likely.Except(own.PeerUrls)], cancellation, timeout);
-        Task<Outcome<MemberListing>> atClientPort = ListAsync(isLinearizable: false, timeout);
+        Task<EndpointResult<MemberListing>> atClientPort = ListAsync(isLinearizable: false, timeout);
         HostState host = await atPeerPort.ConfigureAwait(false) is { } told ? HostState.Of(told, likely)
             : await atClientPort.ConfigureAwait(false) switch
             {
@@ -31,7 +32,7 @@ internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwo
 
         // If another cluster seems to be serving, test that with a linearizable read. The host's own report is not enough: Go
         // etcd does not report whether it has a leader, and any member needs some seconds to notice that it has lost its leader.
-        return !host.Serves || new Kinship(own, host).IsSameCluster
+        return !host.Serves || new ClusterRelation(own, host).IsSameCluster
             || await ListAsync(isLinearizable: true, s_readTimeout).ConfigureAwait(false) is { Error: null or JoinFlagException }
                 ? host : host with { HasLeader = false };
     }

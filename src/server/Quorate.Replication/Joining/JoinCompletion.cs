@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -24,10 +25,10 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     /// Completes when the record matches the flags, or when the member ends. Later differences are not corrected, because an
     /// operator may change a member's peer URLs in the cluster before moving the member there.
     /// </summary>
-    public Task RunAsync() => _options.Supervisor.RunAsync("settling",
+    public Task RunAsync() => _options.Supervisor.RunAsync("join-completion",
         () => new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
 
-    private void Report(WaitException? wait) => member.Findings.Report("settling", wait is null ? []
+    private void Report(WaitException? wait) => member.Findings.Report("join-completion", wait is null ? []
         : [new Concern(ConcernKind.JoinWaits, member.Id, $"{_options.Name} is {wait.Message}: {wait.Explanation}")]);
 
     private async Task<bool> StepAsync()
@@ -102,7 +103,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     private async Task<(MemberListing, List<MemberListing>)> ListAsync()
     {
         IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
-        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
+        (List<MemberListing> answers, List<EndpointResult<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls.Union(known), member.Ending).ConfigureAwait(false);
         string[] strangers = [.. answers.Where(answer => answer.ClusterId != member.ClusterId).Select(answer =>
             $"{answer.Endpoint} belongs to cluster {answer.ClusterId:x}, and this member to cluster {member.ClusterId:x}")];

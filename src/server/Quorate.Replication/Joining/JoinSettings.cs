@@ -38,5 +38,5 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     public EmptyDirectory? EmptyDirectory { get; init; }
 
     /// <summary>The state that earlier starts of the member in this process have left; null if this is the first.</summary>
-    public HostRun? Run { get; init; }
+    public ProcessState? Run { get; init; }
 }

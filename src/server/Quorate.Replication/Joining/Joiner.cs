@@ -2,6 +2,7 @@ using System.Text;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
@@ -89,7 +90,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         var gate = new RunGate(settings, _options, network, transport);
         if (factory.Options is { Enrolled: null, InitialCluster: [] })
         {
-            Bootstrapped data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
+            BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
             HostState[] others = await gate.CheckStartAsync(data.Id, data.Cluster.View, data.Lineage.Current, cancellation)
                 .ConfigureAwait(false);
             Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
@@ -101,7 +102,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         Task admitted =
             gate.IsColdStart ? tasks.RunAsync("admission", () => gate.AdmitAsync(member), member.Ending) : Task.CompletedTask;
         Settled = new JoinCompletion(settings, member, network, transport, admitted).RunAsync();
-        tasks.Run("join-checks", new JoinWatch(settings, member, network, transport, gate).RunAsync, member.Ending);
+        tasks.Run("join-checks", new JoinHostMonitor(settings, member, network, transport, gate).RunAsync, member.Ending);
         return member;
     }
 
@@ -163,7 +164,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             if (run != _run || !_takesRequests || _request is not null)
             {
                 string reason = run != _run ? "has restarted since the request was made" : _obstacle ?? "has another request";
-                return Task.FromException<int>(Founding.NotYet($"{_options.Name} {reason}"));
+                return Task.FromException<int>(FoundingCheck.NotYet($"{_options.Name} {reason}"));
             }
 
             _request = (size, new(_options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : default));
@@ -182,7 +183,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private async Task<MemberOptions> WaitForIdAsync(CancellationToken cancellation)
     {
-        var enrolment = new Enrolment(settings, _options, network, _directory!, _log) { SpentId = SpentId };
+        var registration = new LearnerRegistration(settings, _options, network, _directory!, _log) { SpentId = SpentId };
         MemberOptions? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
@@ -190,7 +191,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         try
         {
             await loop.RunAsync(async () =>
-                (start = await StepAsync(enrolment, cancellation).ConfigureAwait(false)) is not null,
+                (start = await StepAsync(registration, cancellation).ConfigureAwait(false)) is not null,
                 cancellation).ConfigureAwait(false);
             return start!;
         }
@@ -210,11 +211,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    private async Task<MemberOptions?> StepAsync(Enrolment enrolment, CancellationToken cancellation)
+    private async Task<MemberOptions?> StepAsync(LearnerRegistration registration, CancellationToken cancellation)
     {
         _directory!.Check();
-        await enrolment.IdleAsync(cancellation).ConfigureAwait(false);
-        (List<MemberListing> answers, List<Outcome<MemberListing>> failures) =
+        await registration.IdleAsync(cancellation).ConfigureAwait(false);
+        (List<MemberListing> answers, List<EndpointResult<MemberListing>> failures) =
             await _finder.AskAllAsync(settings.Urls, cancellation).ConfigureAwait(false);
         if (answers.Count == 0)
         {
@@ -227,7 +228,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
             await _finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
-            return await enrolment.StepAsync(_finder, answers, cancellation).ConfigureAwait(false);
+            return await registration.StepAsync(_finder, answers, cancellation).ConfigureAwait(false);
         }
 
         if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
@@ -268,8 +269,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
         try
         {
-            int voters = FindCallers() is { } obstacle ? throw Founding.NotYet($"{_options.Name} {obstacle}")
-                : await Founding.CheckAsync(Describe(), request.Size, network, transport, cancellation).ConfigureAwait(false);
+            int voters = FindCallers() is { } obstacle ? throw FoundingCheck.NotYet($"{_options.Name} {obstacle}")
+                : await FoundingCheck.CheckAsync(Describe(), request.Size, network, transport, cancellation)
+                    .ConfigureAwait(false);
             voters = settings.Voters > 0 ? Math.Min(voters, settings.Voters) : voters;
             _directory!.Check();
             _log.Info("initializing a new cluster, because all members of --join are empty", ("voters", voters));
@@ -284,7 +286,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
         catch
         {
-            request.Voters.TrySetException(Founding.NotYet($"{_options.Name} is stopping"));
+            request.Voters.TrySetException(FoundingCheck.NotYet($"{_options.Name} is stopping"));
             throw;
         }
     }
@@ -305,7 +307,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             }
         }
 
-        refused?.SetException(Founding.NotYet($"{_options.Name} {obstacle}"));
+        refused?.SetException(FoundingCheck.NotYet($"{_options.Name} {obstacle}"));
     }
 
     /// <summary>Runs when the data directory is open and no message has been sent. Returns the version to behave like.</summary>

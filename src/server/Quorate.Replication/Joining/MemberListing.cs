@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

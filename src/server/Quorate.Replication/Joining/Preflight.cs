@@ -15,7 +15,7 @@ internal sealed class Preflight(JoinSettings settings, MemberOptions options, IJ
     private const string DefaultClientUrl = "http://localhost:2379";
 
     /// <summary>Returns the first failure that is caused by a flag of this member; null if there is none.</summary>
-    public static WaitException? FindWrongFlag<T>(IEnumerable<Outcome<T>> failures)
+    public static WaitException? FindWrongFlag<T>(IEnumerable<EndpointResult<T>> failures)
         where T : class =>
         failures.FirstOrDefault(each => each.Error is JoinFlagException) is { Error: { } error } failure
             ? WaitException.ForOperator("this member cannot use the endpoints of --join",

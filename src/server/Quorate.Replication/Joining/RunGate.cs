@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
@@ -52,7 +53,7 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
             HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = true };
             await CheckAsync(member.Id, own, member.Ending).ConfigureAwait(false);
             member.BeginServing();
-            Outcome<HostState>[] seen = await LookAsync(own, s_timeout, member.Ending).ConfigureAwait(false);
+            EndpointResult<HostState>[] seen = await LookAsync(own, s_timeout, member.Ending).ConfigureAwait(false);
             Enforce(member, seen.Where(each => each.Answer is { IsStarting: false }), IsColdStart);
         }
         catch (BootstrapException refusal)
@@ -62,21 +63,22 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
     }
 
     /// <summary>Ends a running member if the responses of other hosts require it.</summary>
-    public void Enforce(Member member, IEnumerable<Outcome<HostState>> seen, bool isColdStart = false)
+    public void Enforce(Member member, IEnumerable<EndpointResult<HostState>> seen, bool isColdStart = false)
     {
         HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = member.LeaderId != 0 };
-        (Ruling ruling, Outcome<HostState> cause) = Decide(own, seen, isColdStart);
-        if (ruling == Ruling.Retire)
+        (RunDecision decision, EndpointResult<HostState> cause) = Decide(own, seen, isColdStart);
+        if (decision == RunDecision.Retire)
         {
             member.Retire(cause.Answer!.Members);
         }
-        else if (ruling != Ruling.Run)
+        else if (decision != RunDecision.Run)
         {
-            member.Fail("--join leads to another cluster", Refuse(own, ruling, cause));
+            member.Fail("--join leads to another cluster", Refuse(own, decision, cause));
         }
     }
 
-    private static (Ruling, Outcome<HostState>) Decide(HostState own, IEnumerable<Outcome<HostState>> seen, bool isColdStart) =>
+    private static (RunDecision, EndpointResult<HostState>) Decide(HostState own, IEnumerable<EndpointResult<HostState>> seen,
+        bool isColdStart) =>
         seen.Where(each => each.Answer is not null).Select(each => (RunRules.Decide(own, each.Answer!, isColdStart), each))
             .OrderByDescending(each => each.Item1).FirstOrDefault();
 
@@ -89,17 +91,17 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
 
     private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)
     {
-        Outcome<HostState>[] seen =
+        EndpointResult<HostState>[] seen =
             await LookAsync(own, own.IsFreshRestore ? s_timeout : s_briefTimeout, cancellation).ConfigureAwait(false);
         BootstrapException? silent = await FindSilentRivalAsync(own, seen, cancellation).ConfigureAwait(false);
-        if (IsColdStart && (silent is not null || Decide(own, seen, IsColdStart) is ( >= Ruling.Refuse, _)))
+        if (IsColdStart && (silent is not null || Decide(own, seen, IsColdStart) is ( >= RunDecision.Refuse, _)))
         {
             IsColdStart = !await IsVoterServingAsync(id, own, timeout: null, cancellation).ConfigureAwait(false);
         }
 
-        if (Decide(own, seen, IsColdStart) is ( >= Ruling.Refuse and var ruling, var cause))
+        if (Decide(own, seen, IsColdStart) is ( >= RunDecision.Refuse and var decision, var cause))
         {
-            throw Refuse(own, ruling, cause);
+            throw Refuse(own, decision, cause);
         }
 
         if (IsColdStart && silent is not null)
@@ -117,15 +119,15 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
             timeout, told => told.IsOf(own.ClusterId, own.Lineage) && HostState.Of(told, []).Serves)
             .ConfigureAwait(false) is not null;
 
-    private BootstrapException Refuse(HostState own, Ruling ruling, Outcome<HostState> rival)
+    private BootstrapException Refuse(HostState own, RunDecision decision, EndpointResult<HostState> rival)
     {
-        if (ruling == Ruling.GiveWay && !own.IsAlone)
+        if (decision == RunDecision.GiveWay && !own.IsAlone)
         {
             new MemberLog(options.Log).TryStore(Fences.NotStored,
                 () => _rival.Write(rival.Endpoint.Url, rival.Endpoint.Address ?? "", $"{rival.Answer}"));
         }
 
-        return Refusals.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
+        return StartErrors.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
     }
 
     /// <summary>
@@ -133,7 +135,7 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
     /// otherwise null. That host may only be rebooting, and starting now would revive the replaced cluster. Any answer ends the
     /// wait, whether the host has data or is empty.
     /// </summary>
-    private async Task<BootstrapException?> FindSilentRivalAsync(HostState own, Outcome<HostState>[] seen,
+    private async Task<BootstrapException?> FindSilentRivalAsync(HostState own, EndpointResult<HostState>[] seen,
         CancellationToken cancellation)
     {
         if (own.IsAlone || _rival.Read() is not [string url, string address, string rival, ..] || !settings.Urls.Contains(url))
@@ -143,17 +145,17 @@ internal sealed class RunGate(JoinSettings settings, MemberOptions options, IJoi
 
         // Find the recorded host by its URL and address, or else by its URL alone if that names a single host, whose address may
         // have changed. If DNS no longer lists the host, as may happen while it is down, use the recorded address.
-        Outcome<HostState>? host = Array.Find(seen, each => each.Endpoint.Url == url && each.Endpoint.Address == address)
+        EndpointResult<HostState>? host = Array.Find(seen, each => each.Endpoint.Url == url && each.Endpoint.Address == address)
             ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
         JoinEndpoint endpoint = host?.Endpoint ?? new JoinEndpoint(url, address);
-        bool responds = host?.Answer is { ClusterId: not 0 } || await Outcome<WaitingMember>
+        bool responds = host?.Answer is { ClusterId: not 0 } || await EndpointResult<WaitingMember>
             .OfAsync(endpoint, at => network.DescribeAsync(at, cancellation)).ConfigureAwait(false) is { Answer: not null };
-        return responds ? null : Refusals.TwoClusters(options, $"{own}", $"{endpoint}",
+        return responds ? null : StartErrors.TwoClusters(options, $"{own}", $"{endpoint}",
             $"{rival} when it last responded; if that cluster is gone for good, delete {_rival.Path}");
     }
 
-    private Task<Outcome<HostState>[]> LookAsync(HostState own, TimeSpan timeout, CancellationToken cancellation) =>
-        Outcome<HostState>.OfAllAsync(network, settings.Urls.Except(options.ClientUrls),
+    private Task<EndpointResult<HostState>[]> LookAsync(HostState own, TimeSpan timeout, CancellationToken cancellation) =>
+        EndpointResult<HostState>.OfAllAsync(network, settings.Urls.Except(options.ClientUrls),
             endpoint => new HostProbe(settings, own, network, transport).AskAsync(endpoint, timeout, cancellation), cancellation,
             endpoint => !endpoint.IsAmong(options.ClientUrls));
 }

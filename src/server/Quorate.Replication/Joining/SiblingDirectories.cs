@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;

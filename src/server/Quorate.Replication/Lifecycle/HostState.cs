@@ -41,7 +41,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
             Removed = told.Report?.Removed ?? [],
             IsStarting = told.Report is { IsStarting: true },
             HasLeader = told.Report is not { KnowsLeader: false },
-            HasRemovedAsker = told.StandingOfAsker == Standing.Removed,
+            HasRemovedAsker = told.StatusOfAsker == MembershipStatus.Removed,
         };
 
     public bool Lists(HostState host) => Members.Any(member => member.PeerUrls.Intersect(host.PeerUrls).Any());

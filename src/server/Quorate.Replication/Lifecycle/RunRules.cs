@@ -10,20 +10,20 @@ internal static class RunRules
     /// Whether the member is starting while no other voter of its cluster is serving, so that its start could revive an abandoned
     /// cluster.
     /// </param>
-    public static Ruling Decide(HostState own, HostState other, bool isColdStart) => new Kinship(own, other) switch
+    public static RunDecision Decide(HostState own, HostState other, bool isColdStart) => new ClusterRelation(own, other) switch
     {
         // A member that follows a leader learns of its removal from the log, and needs to believe nobody else.
-        { IsSameCluster: true } => other.HasRemovedAsker && !own.HasLeader ? Ruling.Retire : Ruling.Run,
-        var kin when !isColdStart => Prevails(kin) ? Ruling.GiveWay : Ruling.Run,
-        var kin when BlocksStart(kin) => HasTakenOver(kin) ? Ruling.GiveWay : Ruling.Refuse,
-        _ => Ruling.Run,
+        { IsSameCluster: true } => other.HasRemovedAsker && !own.HasLeader ? RunDecision.Retire : RunDecision.Run,
+        var kin when !isColdStart => Prevails(kin) ? RunDecision.GiveWay : RunDecision.Run,
+        var kin when BlocksStart(kin) => HasTakenOver(kin) ? RunDecision.GiveWay : RunDecision.Refuse,
+        _ => RunDecision.Run,
     };
 
     /// <summary>
     /// Whether the other cluster forbids a cold start of this member. A suspicion is enough here, because this member's cluster
     /// is not serving, so a refusal interrupts no client.
     /// </summary>
-    private static bool BlocksStart(Kinship kin)
+    private static bool BlocksStart(ClusterRelation kin)
     {
         (HostState own, HostState other) = kin;
 
@@ -50,7 +50,7 @@ internal static class RunRules
     /// reboots. But if two clusters waited for each other, both would stay down. So only the ancestor waits, and only for a
     /// descendant that has served clients.
     /// </summary>
-    private static bool HasTakenOver(Kinship kin) =>
+    private static bool HasTakenOver(ClusterRelation kin) =>
         kin is { IsDescendant: true, SharesAncestry: not false, IsRehearsal: false, Other.IsStarting: false }
         && ((kin.SharesJoin ?? kin.SharesHost) || kin is { SharesAncestry: true, SharesHost: true });
 
@@ -59,7 +59,7 @@ internal static class RunRules
     /// same origin and the same clients: an unrelated cluster does not share the ancestry, and a staging copy does not share the
     /// --join list. Both sides compute and compare the same two ranks, so only one of them stops.
     /// </summary>
-    private static bool Prevails(Kinship kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
+    private static bool Prevails(ClusterRelation kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
         && RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
 
     /// <summary>
@@ -68,7 +68,7 @@ internal static class RunRules
     /// until then it may be a rehearsal, and rehearsals rank lowest. Between equal ranks, the lineage's run decides. That choice
     /// is arbitrary, but stopping the wrong cluster can be undone, whereas writes to two clusters cannot be merged.
     /// </summary>
-    private static (int Rank, ulong? TieBreak) RankOfOther(Kinship kin) => (kin switch
+    private static (int Rank, ulong? TieBreak) RankOfOther(ClusterRelation kin) => (kin switch
     {
         { IsRehearsal: true } => 0,
         { IsRecovery: true } => 4,

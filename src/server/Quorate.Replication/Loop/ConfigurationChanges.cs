@@ -1,6 +1,7 @@
 using System.Text;
 using Grpc.Core;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;

@@ -1,5 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 
 namespace Quorate.Replication.Loop;
 

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Server.Operations;
 
 namespace Quorate.Replication.Loop;

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Quorate.Fairness;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 

@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Loop;

@@ -1,5 +1,6 @@
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 using static Quorate.Raft.Verification.Invariant;
@@ -44,7 +45,7 @@ internal sealed class MemberLoop : Worker
     private readonly LocalProposals _proposals;
     private readonly ConfigurationChanges _changes;
     private readonly ForwardedProposals _forwarded;
-    private readonly Leadership _leadership;
+    private readonly LeadershipTracker _leadership;
     private readonly EarlyElections _elections;
     private readonly SnapshotSender _snapshots;
     private readonly LogRetention _retention;
@@ -70,7 +71,7 @@ internal sealed class MemberLoop : Worker
         _proposals = new LocalProposals(local, node, owner, _calls);
         _changes = new ConfigurationChanges(local, node, owner, _calls);
         _forwarded = new ForwardedProposals(local, node, _proposals, _changes);
-        _leadership = new Leadership(local, node, owner, applier.ReplicatedState.Leases, reads, _proposals.Queue);
+        _leadership = new LeadershipTracker(local, node, owner, applier.ReplicatedState.Leases, reads, _proposals.Queue);
         _elections = new EarlyElections(local, node);
         _snapshots = new SnapshotSender(local, node, applier);
         _retention = new LogRetention(local, node, _snapshots, applier.ReplicatedState.Backend);

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using static Quorate.Raft.Verification.Invariant;

@@ -1,3 +1,5 @@
+using Quorate.Replication.Context;
+
 namespace Quorate.Replication.Loop;
 
 /// <summary>

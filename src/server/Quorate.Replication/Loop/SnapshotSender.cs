@@ -1,6 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 
 namespace Quorate.Replication.Loop;
 

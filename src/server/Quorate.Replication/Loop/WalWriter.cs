@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;

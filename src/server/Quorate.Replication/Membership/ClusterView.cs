@@ -39,14 +39,14 @@ public sealed record ClusterView(
         Learners = [.. Sorted.Where(member => member.IsLearner).Select(member => member.Id)],
     };
 
-    internal Standing StandingOf(ulong id)
+    internal MembershipStatus StatusOf(ulong id)
     {
         if (Members.TryGetValue(id, out ClusterMember? member))
         {
-            return member.HasPublished ? Standing.Started : Standing.Added;
+            return member.HasPublished ? MembershipStatus.Started : MembershipStatus.Added;
         }
 
-        return Removed.Contains(id) ? Standing.Removed : Standing.Unlisted;
+        return Removed.Contains(id) ? MembershipStatus.Removed : MembershipStatus.Unlisted;
     }
 
     /// <summary>Whether some members may run 3.4, which applies some entries differently from later versions.</summary>

@@ -38,10 +38,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// What the reporting member knows about the member that asked, also from entries that it has not applied. Null if it does
     /// not say: etcd's members never do.
     /// </summary>
-    internal Standing? StandingOfAsker { get; init; }
+    internal MembershipStatus? StatusOfAsker { get; init; }
 
     /// <summary>Whether the reporting member knows that the member which asked has run before.</summary>
-    internal bool HasSeenStart(ulong asker) => StandingOfAsker == Standing.Started
+    internal bool HasSeenStart(ulong asker) => StatusOfAsker == MembershipStatus.Started
         || Members.Any(member => member.Id == asker && member.HasPublished);
 
     /// <summary>

@@ -4,7 +4,7 @@ namespace Quorate.Replication.Queues;
 /// Reads that wait until an index is applied. It is thread-safe. One lock guards both the queue and the applied index, so a read
 /// either finds its index applied already, or is in the queue when the applier reaches that index.
 /// </summary>
-internal sealed class AppliedWaiters(Completions completions)
+internal sealed class AppliedWaiters(CompletionRunner completions)
 {
     private readonly Lock _lock = new();
     private readonly PriorityQueue<PendingRead, ulong> _waiting = new();

@@ -5,7 +5,7 @@ internal sealed class MemberQueues
 {
     public MemberQueues(bool hasThreads)
     {
-        Completions = new Completions(inline: !hasThreads);
+        Completions = new CompletionRunner(inline: !hasThreads);
         Waiters = new AppliedWaiters(Completions);
     }
 
@@ -17,5 +17,5 @@ internal sealed class MemberQueues
 
     public AppliedWaiters Waiters { get; }
 
-    public Completions Completions { get; }
+    public CompletionRunner Completions { get; }
 }

@@ -6,7 +6,7 @@ namespace Quorate.Replication.Queues;
 /// <summary>
 /// A proposal or a read that waits for the member. Several threads may try to finish it (the applier, the loop on a time limit,
 /// the caller that cancels); the first call of <see cref="TryFinish"/> decides. The caller's continuation runs on the thread that
-/// calls <see cref="Release"/>: see <see cref="Completions"/>.
+/// calls <see cref="Release"/>: see <see cref="CompletionRunner"/>.
 /// </summary>
 internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
 {

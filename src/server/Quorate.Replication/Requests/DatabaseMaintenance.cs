@@ -2,6 +2,7 @@ using Quorate.Diagnostics.Text;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Requests;

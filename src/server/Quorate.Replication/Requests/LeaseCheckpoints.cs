@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 
 namespace Quorate.Replication.Requests;
 

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

@@ -1,7 +1,9 @@
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;

@@ -1,5 +1,6 @@
 using Quorate.Fairness;
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
@@ -12,7 +13,7 @@ namespace Quorate.Replication.Requests;
 /// Such a write was committed by then, so the index that the <see cref="ReadIndexBatcher"/> gets from the leader covers it. The
 /// barrier completes when this member has applied that index. The member's own commit index would not do, because a follower or a
 /// deposed leader may not know of the latest commits. Only the sole member of a cluster can skip the request;
-/// <see cref="Leadership"/> explains why.
+/// <see cref="LeadershipTracker"/> explains why.
 /// </remarks>
 internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 {

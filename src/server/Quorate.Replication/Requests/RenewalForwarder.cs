@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Requests;

@@ -1,4 +1,5 @@
 using Quorate.Fairness;
+using Quorate.Replication.Context;
 
 namespace Quorate.Replication.Requests;
 

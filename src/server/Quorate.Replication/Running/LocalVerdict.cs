@@ -1,5 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 

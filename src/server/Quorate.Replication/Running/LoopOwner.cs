@@ -1,13 +1,16 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Upkeep;
+using Quorate.Replication.Upkeep.Alarms;
+using Quorate.Replication.Upkeep.Polling;
 
 namespace Quorate.Replication.Running;
 
 /// <summary>Passes the events of the member loop to the parts that react to them.</summary>
-internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission admission, Removal removal, NoSpaceAlarm alarm,
-    MemoryAlarm memory) : ILoopOwner
+internal sealed class LoopOwner(MemberContext local, TickTasks tasks, LostDataCheck lostData, RemovalCheck removal,
+    NoSpaceAlarm alarm, MemoryAlarm memory) : ILoopOwner
 {
     /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
     private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);
@@ -16,7 +19,7 @@ internal sealed class LoopOwner(MemberContext local, TickTasks tasks, Admission 
 
     public event Action<ulong>? LeaderChanged;
 
-    public bool IsNewcomer => admission.IsNewcomer;
+    public bool IsNewcomer => lostData.IsNewcomer;
 
     public EtcdException? CheckChange(RaftNode node, ConfChangeV2 change) => _membership.CheckProposed(node, change);
 

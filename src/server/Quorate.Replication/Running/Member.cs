@@ -8,8 +8,9 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
-using Quorate.Replication;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
@@ -144,9 +145,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     Lineage? IPeerHandler.Lineage => Lineage;
 
-    Divergence IMember.Divergence => Divergence;
+    DivergenceState IMember.Divergence => Divergence;
 
-    internal Divergence Divergence => _local.Divergence;
+    internal DivergenceState Divergence => _local.Divergence;
 
     internal Findings Findings => _local.Findings;
 
@@ -161,7 +162,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.Drains.RespondAsync(request);
 
-    /// <inheritdoc cref="Quorate.Replication.Upkeep.Removal.HasHandedOver"/>
+    /// <inheritdoc cref="Quorate.Replication.Upkeep.Polling.RemovalCheck.HasHandedOver"/>
     internal bool HasHandedOver => _parts.Removal.HasHandedOver;
 
     /// <summary>Whether a forced recovery has removed this member.</summary>
@@ -194,7 +195,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     internal static async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified,
         CancellationToken cancellation)
     {
-        (MemberParts parts, Bootstrapped start) = await factory.CreateAsync(cancellation).ConfigureAwait(false);
+        (MemberParts parts, BootstrapResult start) = await factory.CreateAsync(cancellation).ConfigureAwait(false);
         var member = new Member(parts);
         identified?.Invoke(member);
         parts.Start(member, start.Remotes);
@@ -318,12 +319,12 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     void IPeerHandler.ReportStopped(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Stopped, id));
 
-    void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.Admission.CheckUnknownPeer(id, urls);
+    void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.LostDataCheck.CheckUnknownPeer(id, urls);
 
-    Task<Standing?> IPeerHandler.FindStandingAsync(ulong id, CancellationToken cancellation) =>
-        _parts.Peers.FindStandingAsync(id, cancellation);
+    Task<MembershipStatus?> IPeerHandler.FindStatusAsync(ulong id, CancellationToken cancellation) =>
+        _parts.Peers.FindStatusAsync(id, cancellation);
 
-    internal Standing? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
+    internal MembershipStatus? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
 
     internal Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation) =>
         _local.OnLoopAsync(function, cancellation);

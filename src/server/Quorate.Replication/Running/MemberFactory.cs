@@ -3,6 +3,7 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
 using Quorate.Storage;
@@ -18,7 +19,7 @@ namespace Quorate.Replication.Running;
 internal sealed class MemberFactory(MemberOptions given, IPeerTransport transport) : IDisposable
 {
     private readonly MemberLog _log = new(given.Log);
-    private Bootstrapped? _opened;
+    private BootstrapResult? _opened;
 
     /// <summary>
     /// The options of the member. The caller may change those that depend on the stored data after <see cref="OpenAsync"/> and
@@ -32,9 +33,9 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         Supervisor = given.Supervisor == Supervisor.Default ? new(given.Log, given.Time) : given.Supervisor,
     };
 
-    public Task<Bootstrapped> OpenAsync(CancellationToken cancellation) => UseAsync(opened => opened, cancellation);
+    public Task<BootstrapResult> OpenAsync(CancellationToken cancellation) => UseAsync(opened => opened, cancellation);
 
-    public Task<(MemberParts Parts, Bootstrapped Start)> CreateAsync(CancellationToken cancellation) => UseAsync(start =>
+    public Task<(MemberParts Parts, BootstrapResult Start)> CreateAsync(CancellationToken cancellation) => UseAsync(start =>
     {
         var local = new MemberContext(start.Id, Options, start.Cluster, start.Lineage, _log)
         {
@@ -56,7 +57,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         _opened = null;
     }
 
-    private async Task<T> UseAsync<T>(Func<Bootstrapped, T> step, CancellationToken cancellation)
+    private async Task<T> UseAsync<T>(Func<BootstrapResult, T> step, CancellationToken cancellation)
     {
         try
         {

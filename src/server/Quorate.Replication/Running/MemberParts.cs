@@ -1,13 +1,17 @@
 using Quorate.Fairness;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Spares;
 using Quorate.Replication.Starting;
 using Quorate.Replication.Upkeep;
+using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Replication.Upkeep.Corruption;
+using Quorate.Replication.Upkeep.Polling;
+using Quorate.Replication.Upkeep.Stalls;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage;
@@ -17,7 +21,7 @@ namespace Quorate.Replication.Running;
 /// <summary>The parts of a member, each created after those that it uses, and the order of start and stop.</summary>
 internal sealed class MemberParts
 {
-    public MemberParts(MemberContext local, Bootstrapped start)
+    public MemberParts(MemberContext local, BootstrapResult start)
     {
         MemberOptions options = (Local = local).Options;
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
@@ -44,21 +48,22 @@ internal sealed class MemberParts
         var checkpoints = new LeaseCheckpoints(local, stores.Leases, Proposer);
         Progress = new ProgressMonitor(local, writer, applier, committer);
         TickTasks = new TickTasks(local, applier, Proposer, Reads, checkpoints, Progress);
-        Admission = new Admission(local, start, applier);
-        Removal = new Removal(local);
+        LostDataCheck = new LostDataCheck(local, start, applier);
+        Removal = new RemovalCheck(local);
         NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
         MembershipRequests = new MembershipRequests(local, Proposer, Reads);
-        LoopOwner = new LoopOwner(local, TickTasks, Admission, Removal, NoSpaceAlarm, new MemoryAlarm(local, stores, Proposer));
+        LoopOwner = new LoopOwner(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
+            new MemoryAlarm(local, stores, Proposer));
         var loop = new MemberLoop(local, node, LoopOwner, batcher, writer, applier);
         Workers = new MemberWorkers(local, loop, writer, applier, committer);
-        Peers = new PeerConnections(local, Admission);
+        Peers = new PeerConnections(local, LostDataCheck);
         var seats = new SeatChanges(local, Proposer);
         SpareOffers = new SpareOffers(local, seats, Reads, MembershipRequests, stores);
         Drains = new Drains(local, seats, Reads);
         Leadership = new LeadershipTransfer(local);
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
         Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer);
-        PeerChecks = new PeerChecks(local, Admission, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
+        PeerChecks = new PeerChecks(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
         DivergenceCheck = new DivergenceCheck(local, stores, Reads);
         DivergenceCheck.Recall();
 
@@ -104,9 +109,9 @@ internal sealed class MemberParts
 
     public TickTasks TickTasks { get; }
 
-    public Admission Admission { get; }
+    public LostDataCheck LostDataCheck { get; }
 
-    public Removal Removal { get; }
+    public RemovalCheck Removal { get; }
 
     public NoSpaceAlarm NoSpaceAlarm { get; }
 
@@ -149,7 +154,7 @@ internal sealed class MemberParts
         ReplicatedState.Backend.Dispose();
     }
 
-    private static RaftNode CreateNode(MemberContext local, Bootstrapped start)
+    private static RaftNode CreateNode(MemberContext local, BootstrapResult start)
     {
         MemberOptions options = local.Options;
         var raft = new RaftOptions

@@ -1,6 +1,7 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Watching;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
@@ -15,7 +16,7 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
 {
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
-    private readonly Completions _completions = local.Queues.Completions;
+    private readonly CompletionRunner _completions = local.Queues.Completions;
     private readonly Worker[] _workers = [loop, writer, applier, committer];
 
     public MemberLoop Loop => loop;

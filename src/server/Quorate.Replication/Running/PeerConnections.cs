@@ -1,13 +1,14 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Upkeep;
+using Quorate.Replication.Upkeep.Polling;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Running;
 
 /// <summary>Keeps the transport's list of peers up to date, and handles the peers' messages and questions.</summary>
-internal sealed class PeerConnections(MemberContext local, Admission admission)
+internal sealed class PeerConnections(MemberContext local, LostDataCheck lostData)
 {
     private readonly MemberLog _log = local.Log;
     private readonly IPeerTransport _transport = local.Transport;
@@ -29,25 +30,25 @@ internal sealed class PeerConnections(MemberContext local, Admission admission)
 
     public void Receive(Message message)
     {
-        if (!admission.TryHold(message) && !local.Inbox.Receive(message))
+        if (!lostData.TryHold(message) && !local.Inbox.Receive(message))
         {
             _log.Warn("dropped Raft message since receiving buffer is full", ("message-type", $"Msg{message.Type}"), _log.Local,
                 ("from", message.From.ToString("x")));
         }
     }
 
-    public async Task<Standing?> FindStandingAsync(ulong id, CancellationToken cancellation) =>
-        local.Cluster.StandingOf(id) is var known and (Standing.Started or Standing.Removed)
+    public async Task<MembershipStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
+        local.Cluster.StatusOf(id) is var known and (MembershipStatus.Started or MembershipStatus.Removed)
             ? known
             : await local.OnLoopAsync(node => FindStanding(node.LogEntries, id), cancellation).ConfigureAwait(false);
 
     /// <summary>
     /// Returns what the applied membership and the rest of the log say about a member; null while a snapshot hides a part of it.
     /// </summary>
-    public Standing? FindStanding(RaftLog log, ulong id)
+    public MembershipStatus? FindStanding(RaftLog log, ulong id)
     {
-        Standing applied = local.Cluster.StandingOf(id);
-        if (applied is Standing.Started or Standing.Removed)
+        MembershipStatus applied = local.Cluster.StatusOf(id);
+        if (applied is MembershipStatus.Started or MembershipStatus.Removed)
         {
             return applied;
         }
@@ -62,7 +63,7 @@ internal sealed class PeerConnections(MemberContext local, Admission admission)
             if (log[index] is { Type: EntryType.Normal } entry
                 && EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet?.MemberID == id)
             {
-                return Standing.Started;
+                return MembershipStatus.Started;
             }
         }
 

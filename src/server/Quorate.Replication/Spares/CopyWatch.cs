@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Spares;

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -123,7 +125,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
 
     private (Outcome, string) DescribeProgress(ClusterView view)
     {
-        if (Succession.FindOpen(view) is { } open)
+        if (SeatHandover.FindOpen(view) is { } open)
         {
             return (Outcome.Moving, $"{open.Successor.Name} takes over from {open.Predecessor.Name}");
         }

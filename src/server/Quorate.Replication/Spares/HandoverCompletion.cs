@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -5,8 +6,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Spares;
 
 /// <summary>
-/// Ends a <see cref="Succession"/> in which both members vote, by removing the predecessor, or the successor if that has failed.
-/// The leader does this by itself, so that a crash of the spare or of "member drain" cannot leave an extra voter behind.
+/// Ends a <see cref="SeatHandover"/> in which both members vote, by removing the predecessor, or the successor if that has
+/// failed. The leader does this by itself, so that a crash of the spare or of "member drain" cannot leave an extra voter behind.
 /// </summary>
 internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
 {
@@ -26,7 +27,7 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
             return;
         }
 
-        if (Succession.FindOpen(view) is { } open)
+        if (SeatHandover.FindOpen(view) is { } open)
         {
             _attempt = AttemptAsync(view, open);
             local.Supervisor.Observe("handover", _attempt);
@@ -37,7 +38,7 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
         }
     }
 
-    private async Task AttemptAsync(ClusterView view, Succession open)
+    private async Task AttemptAsync(ClusterView view, SeatHandover open)
     {
         try
         {

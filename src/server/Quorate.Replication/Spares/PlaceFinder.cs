@@ -1,4 +1,5 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 
@@ -29,7 +30,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     /// </param>
     public Place Find(Spare spare, ulong learner = 0)
     {
-        if (spare.Obstacle.Length > 0 || Succession.FindOpen(view) is not null)
+        if (spare.Obstacle.Length > 0 || SeatHandover.FindOpen(view) is not null)
         {
             return new Place(IsFree: false, spare.Obstacle.Length > 0 ? spare.Obstacle : "another seat is being handed over");
         }
@@ -44,7 +45,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         }
 
         ClusterMember[] running = [.. _voters.Where(voter => !IsSilent(voter))
-            .Where(voter => learner == 0 || Succession.PredecessorOf(view, learner)?.Id == voter.Id)
+            .Where(voter => learner == 0 || SeatHandover.PredecessorOf(view, learner)?.Id == voter.Id)
             .OrderBy(voter => (ZoneOf(voter) != spare.Zone, voter.Id == local.Id, reportOf(voter.Id)?.LeaderPriority))];
         if (Array.Find(running, IsDraining) is { } drained)
         {
@@ -76,7 +77,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     /// </summary>
     public ClusterMember? FindCutOff(ClusterMember learner)
     {
-        if (Succession.PredecessorOf(view, learner.Id) is not { } leaving)
+        if (SeatHandover.PredecessorOf(view, learner.Id) is not { } leaving)
         {
             return null;
         }

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 

@@ -2,7 +2,9 @@ using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
@@ -80,7 +82,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         bool IsWilling() => local.Spares.Annotate(spare, local.Options.Time.GetElapsedTime(begun)).Obstacle.Length == 0;
         ClusterMember? learner = view.Sorted.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
         if ((learner?.Id ?? 0) != offer.LearnerId || learner is { IsLearner: false }
-            || (offer.IdleVotersDigest != 0 && offer.IdleVotersDigest != Succession.DigestOf(view.Voters)))
+            || (offer.IdleVotersDigest != 0 && offer.IdleVotersDigest != SeatHandover.DigestOf(view.Voters)))
         {
             return Wait("the members have changed");
         }
@@ -120,7 +122,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         else
         {
             ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
-            added = place.Leaving is null ? added : added with { Id = Succession.IdAfter(view, place.Leaving.Id, added.Id) };
+            added = place.Leaving is null ? added : added with { Id = SeatHandover.IdAfter(view, place.Leaving.Id, added.Id) };
             await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id, added.ToJson(), IsWilling)
                 .ConfigureAwait(false);
             _spreads = place.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
@@ -213,7 +215,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
     /// <summary>A host that is being drained cannot wait long for a successor that has failed.</summary>
     private static TimeSpan PatienceWith(ClusterMember learner, ClusterView view, Spare spare) =>
-        Succession.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
+        SeatHandover.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
             ? SpareList.Lifetime : PlaceFinder.PatienceOf(spare);
 
     /// <summary>

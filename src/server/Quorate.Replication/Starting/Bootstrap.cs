@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -22,9 +23,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     private readonly DatabaseOpener _database = new(options, log);
     private readonly FirstStartChecks _checks = new(options, transport, log);
 
-    private string Remedy => Refusals.RemedyForLostData(options);
+    private string Remedy => StartErrors.RemedyForLostData(options);
 
-    public async Task<Bootstrapped> RunAsync(CancellationToken cancellation)
+    public async Task<BootstrapResult> RunAsync(CancellationToken cancellation)
     {
         _files.CreateDurableDirectory(options.SnapshotDirectory);
         _files.CreateDurableDirectory(DurableDirectories.ParentOf(options.LogDirectory));
@@ -35,7 +36,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         if (isRestart)
         {
             new Fences(options, log).CheckRestart();
-            Bootstrapped restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
+            BootstrapResult restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
             return await new InterruptedStart(options, log, _checks).FinishAsync(restarted, cancellation).ConfigureAwait(false);
         }
 
@@ -81,7 +82,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     }
 
     /// <summary>Forms a new cluster: all its members write the same first entries, without communicating.</summary>
-    private Bootstrapped FormCluster(SnapshotFiles snapshots, IReadOnlyList<ClusterMember> members)
+    private BootstrapResult FormCluster(SnapshotFiles snapshots, IReadOnlyList<ClusterMember> members)
     {
         ClusterMember own = members.Single(member => member.Name == options.Name);
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
@@ -89,14 +90,14 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     }
 
     /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
-    private Bootstrapped Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
+    private BootstrapResult Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
         Create(snapshots, own, remote.ClusterId, remote.Lineage).Joining(remote);
 
     /// <summary>
     /// Creates the files of a new member. The lineage is stored before the log is created, because a directory with a log counts
     /// as an existing member, and a crash in between must not leave one without its lineage.
     /// </summary>
-    private Bootstrapped Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, Lineage? lineage)
+    private BootstrapResult Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, Lineage? lineage)
     {
         Backend backend = _database.OpenFirst();
         _lineage.Write(lineage);
@@ -105,7 +106,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         log.LocalId = own.HexId;
         log.ClusterId = clusterId.ToString("x");
         log.Info("starting local member", log.Local, log.Cluster);
-        return new Bootstrapped
+        return new BootstrapResult
         {
             Id = own.Id,
             Backend = backend,
@@ -122,7 +123,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     /// <summary>
     /// Restarts the member from its log. If its database is damaged or missing, this first fetches a copy from another member.
     /// </summary>
-    private async Task<Bootstrapped> RestartAsync(SnapshotFiles snapshots, CancellationToken cancellation)
+    private async Task<BootstrapResult> RestartAsync(SnapshotFiles snapshots, CancellationToken cancellation)
     {
         try
         {
@@ -134,7 +135,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 ("error", lost.Message));
             try
             {
-                var healing = new DatabaseHealing(options, transport, log, _lineage);
+                var healing = new DatabaseRepair(options, transport, log, _lineage);
                 if (await healing.HealAsync(snapshots, cancellation).ConfigureAwait(false))
                 {
                     return Restart(snapshots);
@@ -149,7 +150,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         }
     }
 
-    private Bootstrapped Restart(SnapshotFiles snapshots)
+    private BootstrapResult Restart(SnapshotFiles snapshots)
     {
         Backend backend = _database.Open();
         WriteAheadLog? wal = null;
@@ -170,7 +171,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         }
     }
 
-    private Bootstrapped Restart(SnapshotFiles snapshots, Backend backend, WriteAheadLog wal, WalSnapshot start,
+    private BootstrapResult Restart(SnapshotFiles snapshots, Backend backend, WriteAheadLog wal, WalSnapshot start,
         WalContents contents)
     {
         Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
@@ -230,7 +231,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 ("recovered-remote-peer-urls", member.PeerUrls), ("recovered-remote-peer-is-learner", member.IsLearner));
         }
 
-        return new Bootstrapped
+        return new BootstrapResult
         {
             Id = metadata.NodeID,
             Backend = backend,

@@ -1,4 +1,5 @@
 using Quorate.Mvcc.Backing;
+using Quorate.Replication.Context;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
@@ -66,7 +67,7 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
             backend.Dispose();
             throw new BootstrapException(
                 $"there is no log in {options.LogDirectory}, but the database {options.DatabasePath} has the effects "
-                + $"of entries up to {index}: the log is lost; {Refusals.RemedyForLostData(options)}");
+                + $"of entries up to {index}: the log is lost; {StartErrors.RemedyForLostData(options)}");
         }
 
         return backend;

@@ -1,4 +1,6 @@
 using Quorate.Raft;
+using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 
@@ -23,7 +25,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     {
         if (!options.ForceNewCluster && _lineage.ReadFence() is var (advice, error))
         {
-            throw new BootstrapException(error is { Length: > 0 } ? error : Refusals.SecondCluster) { Advice = advice };
+            throw new BootstrapException(error is { Length: > 0 } ? error : StartErrors.SecondCluster) { Advice = advice };
         }
 
         if (!options.ForceNewCluster && _lineage.IsDamaged)
@@ -44,7 +46,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         if (isRestart && !options.ForceNewCluster && options.DivergenceMode == DivergenceMode.Stop)
         {
             return reason.Length > 0 ? reason
-                : $"the keys of this member differ from those of a majority. {Refusals.ReplaceDiverged(options.Name)}";
+                : $"the keys of this member differ from those of a majority. {StartErrors.ReplaceDiverged(options.Name)}";
         }
 
         _diverged.Delete();
@@ -71,7 +73,7 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         {
             // A member with --join that has applied nothing needs no fence, because it discards its log and joins with a new id.
             RaftFatalException { LogLacksEntries: true } when isProven && !(options.UsesJoin && local.AppliedIndex == 0)
-                => Refusals.DescribeLostEntries(local.Id, options),
+                => StartErrors.DescribeLostEntries(local.Id, options),
             BootstrapException { IsSecondCluster: true } refusal => refusal.Advice,
             _ => null,
         };

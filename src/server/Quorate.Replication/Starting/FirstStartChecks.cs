@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -29,7 +30,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         RemoteCluster?[] running = await AskEachAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
         if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
         {
-            throw Refusals.AlreadyStarted(ownId, options);
+            throw StartErrors.AlreadyStarted(ownId, options);
         }
 
         ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
@@ -37,7 +38,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         {
             if (other?.ForbidsBootstrap(clusterId, options.PeerUrls) == true)
             {
-                throw Refusals.EmptyBesideData(options, url, other);
+                throw StartErrors.EmptyBesideData(options, url, other);
             }
         }
 
@@ -162,7 +163,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         {
             throw new BootstrapException($"error validating peerURLs {described}: member count is unequal")
             {
-                Advice = Refusals.Mismatch(remote.Members, options),
+                Advice = StartErrors.Mismatch(remote.Members, options),
             };
         }
 
@@ -189,13 +190,13 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
                     $"error validating peerURLs {described}: PeerURLs: no match found for existing member "
                     + $"({member.HexId}, [{string.Join(' ', member.PeerUrls)}]), last resolver error (<nil>)")
                 {
-                    Advice = Refusals.Mismatch(remote.Members, options),
+                    Advice = StartErrors.Mismatch(remote.Members, options),
                 };
             }
 
             if (found.Name == options.Name && member.HasPublished)
             {
-                throw Refusals.AlreadyStarted(member.Id, options);
+                throw StartErrors.AlreadyStarted(member.Id, options);
             }
 
             left.Remove(found);

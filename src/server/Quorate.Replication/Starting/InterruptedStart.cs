@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -12,7 +13,7 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
     /// <summary>
     /// Completes the first start if the log shows that it was interrupted; otherwise returns the start unchanged.
     /// </summary>
-    public async Task<Bootstrapped> FinishAsync(Bootstrapped start, CancellationToken cancellation)
+    public async Task<BootstrapResult> FinishAsync(BootstrapResult start, CancellationToken cancellation)
     {
         // The first start was interrupted only if no hard state is stored. A member stores a term before it votes or acknowledges
         // anything, so without one it has promised nothing, and may begin again.
@@ -51,13 +52,13 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
         }
     }
 
-    private Bootstrapped ResumeForming(Bootstrapped start, IReadOnlyList<ClusterMember> members) =>
+    private BootstrapResult ResumeForming(BootstrapResult start, IReadOnlyList<ClusterMember> members) =>
         ExpectSame(start, members, MemberIds.OfCluster(members.Select(member => member.Id))).Forming(members);
 
-    private Bootstrapped ResumeJoining(Bootstrapped start, RemoteCluster remote) =>
+    private BootstrapResult ResumeJoining(BootstrapResult start, RemoteCluster remote) =>
         ExpectSame(start, remote.Members, remote.ClusterId).Joining(remote);
 
-    private Bootstrapped ExpectSame(Bootstrapped start, IReadOnlyList<ClusterMember> members, ulong clusterId)
+    private BootstrapResult ExpectSame(BootstrapResult start, IReadOnlyList<ClusterMember> members, ulong clusterId)
     {
         ulong id = members.Single(member => member.Name == options.Name).Id;
         if ((id, clusterId) != (start.Id, start.Cluster.View.ClusterId))

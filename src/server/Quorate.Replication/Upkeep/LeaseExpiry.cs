@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Requests;
 
 namespace Quorate.Replication.Upkeep;

@@ -1,7 +1,9 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Upkeep.Versions;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;

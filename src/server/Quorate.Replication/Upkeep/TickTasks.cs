@@ -1,6 +1,10 @@
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Upkeep.Leadership;
+using Quorate.Replication.Upkeep.Stalls;
+using Quorate.Replication.Upkeep.Versions;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;

@@ -10,6 +10,7 @@ using Quorate.Raft;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
 using Quorate.Storage;
@@ -101,7 +102,7 @@ public static partial class EtcdProgram
         }
 
         LogRunning(log, arguments);
-        SettingNotes.WriteFlagWarnings(options, log);
+        SettingWarnings.WriteFlagWarnings(options, log);
         ProcessGuard.Start(log);
         try
         {

@@ -11,6 +11,7 @@ using Quorate.Server.Api;
 using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Hosting.Network;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;
@@ -24,7 +25,7 @@ public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
     /// <param name="seated">For a spare, completes when it votes. Until then it may return to waiting, and serves nobody.</param>
-    internal async Task ServeAsync(HttpListeners listeners, PeerSide peerSide, WaitingPorts waiting, TlsSettings tls,
+    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, WaitingPorts waiting, TlsSettings tls,
         OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
@@ -81,7 +82,7 @@ public sealed partial class EtcdServer
         }
     }
 
-    private async Task ServePeersAsync(PeerSide side, PeerTransport transport)
+    private async Task ServePeersAsync(PeerListener side, PeerTransport transport)
     {
         _peerSide.Add(await side.OpenAsync(new PeerEndpoints(_member, _member, transport)).ConfigureAwait(false));
         foreach (EtcdUrl url in _options.PeerListenUrls)
@@ -94,7 +95,7 @@ public sealed partial class EtcdServer
     {
         if (_options.Monitoring.ListenMetricsUrls.Value is { Count: > 0 } urls)
         {
-            var gate = new TlsGate(tls, "client", checksAddress: true, _log);
+            var gate = new TlsAcceptor(tls, "client", checksAddress: true, _log);
             _peerSide.Add(await listeners
                 .StartAsync(urls, ListenerKind.Metrics, gate, application => application.Run(_api.HandleMetricsPortAsync))
                 .ConfigureAwait(false));
@@ -110,7 +111,7 @@ public sealed partial class EtcdServer
     private Func<Task> PrepareClients(HttpListeners listeners, TlsSettings tls)
     {
         IReadOnlyList<EtcdUrl> http = _options.Member.ListenClientHttpUrls.Value;
-        var gate = new TlsGate(tls.Clients, "client", checksAddress: false, _log)
+        var gate = new TlsAcceptor(tls.Clients, "client", checksAddress: false, _log)
         {
             SharesContext = ProcessGuard.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
         };

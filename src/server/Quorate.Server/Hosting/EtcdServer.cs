@@ -6,6 +6,8 @@ using Quorate.Server.Api;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
+using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Operations.Corruption;

@@ -4,13 +4,16 @@ using Quorate.Fairness;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Replication;
+using Quorate.Replication.Context;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
+using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;
@@ -25,7 +28,7 @@ namespace Quorate.Server.Hosting;
 /// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
 internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
-    private readonly HostRun _run = new(TimeProvider.System);
+    private readonly ProcessState _run = new(TimeProvider.System);
 
     /// <summary>The flags with the addresses and ports that an earlier attempt has chosen.</summary>
     private EtcdOptions? _completed;
@@ -111,11 +114,11 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         }
 
         bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
-        StartLine.Write(bound, isInitialized, log);
+        StartupLogLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectory.Prepare(bound.DataDirectory, log);
         _audit = await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
-        SettingNotes.Write(bound, log);
+        SettingWarnings.Write(bound, log);
         if (bound.Member.MemoryMlock.Value)
         {
             MemoryLock.Apply(log);
@@ -135,9 +138,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         var supervisor = Supervisor.ForProcess(log);
         var listeners = new HttpListeners(sockets, supervisor, log);
         PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
-        await using var peers = new PeerSide(transport,
+        await using var peers = new PeerListener(transport,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
-        peers.Begin(listeners, options.PeerListenUrls, new TlsGate(tls.Peers, "peer", checksAddress: true, log));
+        peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, "peer", checksAddress: true, log));
 
         MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
         {

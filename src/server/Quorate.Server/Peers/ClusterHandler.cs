@@ -4,8 +4,8 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
-using Quorate.Replication;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttp;
@@ -25,7 +25,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
         senders.SetClusterId(context);
         if (SenderOf(context) is var asker and not 0)
         {
-            if (await FindStandingAsync(asker, context.RequestAborted) is not { } standing)
+            if (await FindStatusAsync(asker, context.RequestAborted) is not { } standing)
             {
                 await ErrorAsync(context, 503, "this member is stopping, or installing a snapshot");
                 return;
@@ -57,11 +57,11 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
         await WriteJsonAsync(context, MembersJson(member.Cluster));
     }
 
-    private async Task<Standing?> FindStandingAsync(ulong asker, CancellationToken cancellation)
+    private async Task<MembershipStatus?> FindStatusAsync(ulong asker, CancellationToken cancellation)
     {
         try
         {
-            return await handler.FindStandingAsync(asker, cancellation);
+            return await handler.FindStatusAsync(asker, cancellation);
         }
         catch (EtcdException)
         {

@@ -29,7 +29,7 @@ internal sealed class Peer : IAsyncDisposable
     private readonly Channel<Message> _pipeline = Channel.CreateBounded<Message>(PipelineQueue);
     private readonly List<Task> _tasks = [];
     private readonly Lock _lock = new();
-    private readonly StopEvidence _evidence = new();
+    private readonly PeerExitDetector _evidence = new();
     private readonly PeerCounters _counters;
     private readonly RefusalBackoff _backoff;
     private IReadOnlyList<string> _urls;
@@ -141,7 +141,7 @@ internal sealed class Peer : IAsyncDisposable
     {
         OutgoingStream? messages = Volatile.Read(ref _messages), appends = Volatile.Read(ref _appends);
         OutgoingStream? stream = message.Type == MessageType.App ? appends ?? messages : messages;
-        Message sent = BoundProposals.ToWire(message);
+        Message sent = TermBoundProposals.ToWire(message);
         if (stream?.TrySend(sent) ?? _pipeline.Writer.TryWrite(sent))
         {
             return true;
@@ -464,7 +464,7 @@ internal sealed class Peer : IAsyncDisposable
             {
                 if (message is not null && _transport.MayReceive(message))
                 {
-                    _transport.Handler.Receive(BoundProposals.FromWire(message));
+                    _transport.Handler.Receive(TermBoundProposals.FromWire(message));
                 }
             }
         }

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Quorate.Replication;
+using Quorate.Replication.Context;
 
 namespace Quorate.Server.Peers;
 

@@ -135,7 +135,7 @@ internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
             SpareBytes = (long?)PeerHeaders.NumberOf(response, PeerHeaders.DiskLow, NumberStyles.None),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
-            StandingOfAsker = Enum.TryParse(standing, out Standing known) ? known : null,
+            StatusOfAsker = Enum.TryParse(standing, out MembershipStatus known) ? known : null,
         };
     }
 

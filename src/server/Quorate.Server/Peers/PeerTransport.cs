@@ -4,7 +4,7 @@ using System.Net;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc;
 using Quorate.Raft;
-using Quorate.Replication;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Operations;

@@ -59,7 +59,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
     /// <summary>
     /// Writes a complete copy in the same way, but in one piece, for a member that has lost its database. If writes change pages
-    /// faster than they are sent, the rest comes from one state that stays open, within the limit of <see cref="OldStates"/>.
+    /// faster than they are sent, the rest comes from one state that stays open, within the limit of
+    /// <see cref="StateReclaimer"/>.
     /// </summary>
     public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, HeldDatabase> hold,
         Func<ReadOnlyMemory<byte>, ValueTask> write)

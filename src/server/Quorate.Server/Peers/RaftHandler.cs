@@ -39,7 +39,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
         }
 
         transport.Find(message.From)?.NoteContact();
-        handler.Receive(BoundProposals.FromWire(message));
+        handler.Receive(TermBoundProposals.FromWire(message));
         context.Response.StatusCode = 204;
     }
 

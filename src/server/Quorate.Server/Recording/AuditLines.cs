@@ -22,7 +22,7 @@ internal sealed class AuditLines(string member)
 
     private readonly ArrayBufferWriter<byte> _buffer = new();
     private readonly byte[] _member = Encoding.UTF8.GetBytes(member);
-    private readonly byte[] _text = new byte[Encoding.UTF8.GetMaxByteCount(Subjects.MaxText)];
+    private readonly byte[] _text = new byte[Encoding.UTF8.GetMaxByteCount(CallSubjects.MaxText)];
 
     public ReadOnlySpan<byte> Written => _buffer.WrittenSpan;
 
@@ -61,7 +61,7 @@ internal sealed class AuditLines(string member)
         Raw("}\n"u8);
     }
 
-    private void Add(in Access access)
+    private void Add(in RecordedAccess access)
     {
         Raw(access.Action switch
         {

@@ -99,9 +99,10 @@ internal sealed class AuditLog : IAsyncDisposable
                 continue;
             }
 
-            foreach (byte[][] keys in leaseKeys.Chunk(Accesses.MaxListed))
+            foreach (byte[][] keys in leaseKeys.Chunk(AccessFinder.MaxListed))
             {
-                Access[] accesses = Array.ConvertAll(Accesses.OfLease(keys, isDeleted: true), each => each.Truncate());
+                RecordedAccess[] accesses =
+                    Array.ConvertAll(AccessFinder.OfLease(keys, isDeleted: true), each => each.Truncate());
                 yield return call with { Keys = accesses, OmittedKeys = leaseKeys.Count - keys.Length };
             }
         }

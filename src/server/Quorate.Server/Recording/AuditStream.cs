@@ -12,7 +12,7 @@ internal sealed class AuditStream(bool isError) : IAuditOutput
 
     public void Write(ReadOnlySpan<byte> lines)
     {
-        using Lock.Scope whole = (isError ? StandardLocks.Error : StandardLocks.Output).EnterScope();
+        using Lock.Scope whole = (isError ? StandardStreamLocks.Error : StandardStreamLocks.Output).EnterScope();
         if (OperatingSystem.IsWindows())
         {
             using Stream console = isError ? Console.OpenStandardError() : Console.OpenStandardOutput();

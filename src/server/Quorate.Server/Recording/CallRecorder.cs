@@ -24,7 +24,8 @@ internal sealed class CallRecorder
         Recent = new RecentCalls(member.Options.Time);
         member.ObserveExpiries(KeepExpiry);
         member.ObserveChanges((method, text) =>
-            Keep(new FinishedCall(Caller.None, method, []) { Kinds = CallKinds.Admin, Subject = Subjects.Truncate(text) }, null));
+            Keep(new FinishedCall(Caller.None, method, []) { Kinds = CallKinds.Admin, Subject = CallSubjects.Truncate(text) },
+                null));
     }
 
     public LoadMeter Load { get; }
@@ -59,7 +60,7 @@ internal sealed class CallRecorder
         }
         else
         {
-            foreach (Access[] keys in call.Keys.Chunk(Accesses.MaxListed))
+            foreach (RecordedAccess[] keys in call.Keys.Chunk(AccessFinder.MaxListed))
             {
                 Store(call with { Keys = keys, OmittedKeys = call.Keys.Length - keys.Length });
             }
@@ -68,24 +69,24 @@ internal sealed class CallRecorder
 
     /// <summary>Records a watch that was refused on a stream that stays open.</summary>
     public void KeepRefusal(Caller caller, WatchCreateRequest request, EtcdException error) =>
-        Keep(new FinishedCall(caller, "Watch", Accesses.Of(request, null))
+        Keep(new FinishedCall(caller, "Watch", AccessFinder.Of(request, null))
         {
             Kinds = CallKinds.Failed,
             Outcome = error.Code,
-            Error = Subjects.Truncate(error.Message),
+            Error = CallSubjects.Truncate(error.Message),
         });
 
     /// <summary>
     /// Returns the keys that the revocation of a lease will delete if it still takes effect after its call has failed. Returns
     /// none if the caller lacks the permission to delete them.
     /// </summary>
-    public Access[] KeysOfLease(Caller caller, long lease)
+    public RecordedAccess[] KeysOfLease(Caller caller, long lease)
     {
         IReadOnlyList<byte[]> keys = _member.Leases.Find(lease)?.Keys ?? [];
         try
         {
             _member.Auth.CheckKeys(new AuthInfo(caller.User, ulong.MaxValue), keys, writes: true);
-            return Accesses.OfLease(keys, isDeleted: false);
+            return AccessFinder.OfLease(keys, isDeleted: false);
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)
         {
@@ -94,16 +95,16 @@ internal sealed class CallRecorder
     }
 
     private void KeepExpiry(LeaseRevokeRequest request, LeaseRevokeResponse response) =>
-        Keep(new FinishedCall(Caller.None, "LeaseExpire", Accesses.Of(request, response))
+        Keep(new FinishedCall(Caller.None, "LeaseExpire", AccessFinder.Of(request, response))
         {
             Kinds = response.DeletedKeys.Count > 0 ? CallKinds.Delete : CallKinds.Write,
-            Subject = Subjects.Of(request, response, _member.Auth),
+            Subject = CallSubjects.Of(request, response, _member.Auth),
             Revision = response.Header.Revision,
         }, response);
 
     private void Store(FinishedCall call, IReadOnlyList<byte[]>? leaseKeys = null)
     {
-        foreach (ref Access access in call.Keys.AsSpan())
+        foreach (ref RecordedAccess access in call.Keys.AsSpan())
         {
             if (access.IsTruncated)
             {
@@ -113,7 +114,7 @@ internal sealed class CallRecorder
 
         int weight = call.Weigh();
         Recent.Add(call, weight);
-        if (leaseKeys?.Count > Accesses.MaxListed)
+        if (leaseKeys?.Count > AccessFinder.MaxListed)
         {
             // The list of keys is in memory already, so queueing it only keeps it alive longer. Its weight is capped at a quarter
             // of the queue, so that a list of any length fits, but only a few huge ones at a time.

@@ -8,7 +8,7 @@ namespace Quorate.Server.Recording;
 /// The record of a call; <see cref="CallRecord"/> describes its parts. It refers to no request or response, so it keeps no
 /// value, password or token alive. It does not change once the <see cref="CallRecorder"/> has passed it on.
 /// </summary>
-internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
+internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess[] Keys)
 {
     public CallKinds Kinds { get; init; }
 
@@ -53,7 +53,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
     public int Weigh()
     {
         int bytes = 200 + (2 * (Caller.User.Length + Subject.Length + Error.Length));
-        foreach (ref readonly Access access in Keys.AsSpan())
+        foreach (ref readonly RecordedAccess access in Keys.AsSpan())
         {
             bytes += 96 + access.Key.Length + access.End.Length;
         }
@@ -67,7 +67,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
     public ulong Signature()
     {
         ulong hash = Fingerprint.Of(Subject, Fingerprint.Of(Method, Fingerprint.Of(Caller.Name, (ulong)Outcome)));
-        foreach (ref readonly Access access in Keys.AsSpan())
+        foreach (ref readonly RecordedAccess access in Keys.AsSpan())
         {
             hash = Fingerprint.Of(access.End.Span, Fingerprint.Of(access.Key.Span, hash + (ulong)access.Action));
         }
@@ -80,7 +80,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, Access[] Keys)
         Repeats = repeats,
         TimeUnixMs = new DateTimeOffset(Time).ToUnixTimeMilliseconds(),
         MemberId = member,
-        User = Subjects.Truncate(Caller.User),
+        User = CallSubjects.Truncate(Caller.User),
         Address = Caller.Address,
         Method = Method,
         Keys =

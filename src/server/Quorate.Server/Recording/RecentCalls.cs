@@ -66,7 +66,7 @@ internal sealed class RecentCalls(TimeProvider time)
         }
 
         DateTime now = time.GetUtcNow().UtcDateTime;
-        Access wanted = new Access(default, request.Key, request.RangeEnd).Truncate();
+        RecordedAccess wanted = new RecordedAccess(default, request.Key, request.RangeEnd).Truncate();
         int limit = request.Limit > 0 ? (int)Math.Min(request.Limit, MaxLimit) : DefaultLimit;
         Entry[] found = [.. copies.SelectMany(Newest).DistinctBy(each => each.Number).OrderBy(each => each.Number)];
         response.More = found.Length > limit;
@@ -84,9 +84,9 @@ internal sealed class RecentCalls(TimeProvider time)
 
         // Hide the keys of an ended lease from restricted readers, because a user can revoke a lease without the permission to
         // read its keys.
-        Access[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
+        RecordedAccess[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
 
-        bool IsWanted(Access access) => wanted.Key.IsEmpty
+        bool IsWanted(RecordedAccess access) => wanted.Key.IsEmpty
             || (wanted.Overlaps(access) && (request.Kinds is not [Kind.Delete] || access.Action == Action.Delete));
 
         bool Matches(FinishedCall call) => (reader is null || call.Caller.User == reader)
@@ -96,7 +96,7 @@ internal sealed class RecentCalls(TimeProvider time)
 
         FinishedCall WithWantedKeys(FinishedCall call)
         {
-            Access[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
+            RecordedAccess[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
             return call with { Keys = keys, OmittedKeys = call.OmittedKeys + call.Keys.Length - keys.Length };
         }
     }

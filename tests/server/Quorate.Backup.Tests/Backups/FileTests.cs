@@ -12,7 +12,7 @@ namespace Quorate.Backup.Tests.Backups;
 public sealed class FileTests
 {
     private static readonly TimeSpan s_day = TimeSpan.FromDays(1);
-    private static readonly Stamp s_start = new(1_000_000, 1_000_000);
+    private static readonly BackupTime s_start = new(1_000_000, 1_000_000);
 
     [Theory]
     [InlineData(1)]

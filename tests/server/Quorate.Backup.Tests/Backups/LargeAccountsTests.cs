@@ -38,7 +38,7 @@ public sealed class LargeAccountsTests
         Assert.Equal((With(new()), whole.Length), (Record.Parser.ParseFrom(outline), (int)file.Position));
         Assert.Null(RecordOutline.Read(cut, whole.Length));
 
-        Record With(Administration lines) => new Stamp(1L << 40, 7).Mark(kind switch
+        Record With(Administration lines) => new BackupTime(1L << 40, 7).Mark(kind switch
         {
             "reading" => new Record { Administration = lines },
             "copy" => new Record { Accounts = new() { Description = lines } },

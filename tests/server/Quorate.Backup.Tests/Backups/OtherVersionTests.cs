@@ -65,7 +65,7 @@ public sealed class OtherVersionTests
         member.LoadRecorded("Encrypted");
         var key = new EncryptionKey([.. Enumerable.Repeat((byte)'k', 64)], "key");
         var store = new CompressedStore(new EncryptedStore(member.Store, key), compresses: true);
-        string forged = $"history-0001/{new Expiry(Expiry.Nothing, 1).Name}{forgedSuffix}";
+        string forged = $"history-0001/{new ExpiryMarker(ExpiryMarker.Nothing, 1).Name}{forgedSuffix}";
         if (forgedSuffix is not null)
         {
             member.Store.Files[forged] =
@@ -115,7 +115,7 @@ public sealed class OtherVersionTests
         var store = new MemoryStore();
 
         // An empty message in field 15.
-        RecordFile.Write(store, "a", new Stamp(1, 1), new FileHead(), Archive.Records.Record.Parser.ParseFrom([0x7a, 0]));
+        RecordFile.Write(store, "a", new BackupTime(1, 1), new FileHead(), Archive.Records.Record.Parser.ParseFrom([0x7a, 0]));
         Assert.Throws<BackupException>(() => RecordFile.Read(store.Open("a"), "a").Count());
     }
 }

@@ -91,7 +91,7 @@ public sealed class OutageTests
     [Fact]
     public void A_saved_segment_lets_go_of_its_records()
     {
-        var now = new Stamp(1, 1);
+        var now = new BackupTime(1, 1);
         using var writer = new SegmentWriter(new MemoryStore(), new FileHead(), new Position { Sample = new() }, 0, now);
         ClosedSegment segment = writer.Close(now);
         Assert.NotEqual(0, segment.Records.Length);
@@ -125,8 +125,8 @@ public sealed class OutageTests
     public void A_segment_can_be_retried_after_a_failed_write_that_took_effect(int lostBytes)
     {
         var store = new MemoryStore();
-        using var writer = new SegmentWriter(store, new FileHead(), new Position { Revision = 1 }, 0, new Stamp(1, 1));
-        using ClosedSegment segment = writer.Close(new Stamp(2, 2));
+        using var writer = new SegmentWriter(store, new FileHead(), new Position { Revision = 1 }, 0, new BackupTime(1, 1));
+        using ClosedSegment segment = writer.Close(new BackupTime(2, 2));
         segment.Write(store, "history-0001");
         (string name, byte[] content) = store.Files.Single();
         store.Files[name] = content[..^lostBytes];

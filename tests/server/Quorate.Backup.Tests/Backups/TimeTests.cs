@@ -60,7 +60,7 @@ public sealed class TimeTests
         backlog.Receive(60);
         Assert.Equal(At(2), backlog.Complete);
 
-        static Stamp At(int seconds) => new(1_000_000 + (1000 * seconds), 1000 * seconds);
+        static BackupTime At(int seconds) => new(1_000_000 + (1000 * seconds), 1000 * seconds);
     }
 
     [Fact]

@@ -314,9 +314,9 @@ public sealed class JoinTests
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
 
         Assert.True(Joiner.ShowsSpentId(shortLog));
-        Assert.True(Joiner.ShowsSpentId(Refusals.AlreadyStarted(1, options)));
+        Assert.True(Joiner.ShowsSpentId(StartErrors.AlreadyStarted(1, options)));
         Assert.False(Joiner.ShowsSpentId(new RaftFatalException(shortLog.Message)));
-        Assert.False(Joiner.ShowsSpentId(Refusals.RestoredBesideOldMember(1, options, "http://b:2380")));
+        Assert.False(Joiner.ShowsSpentId(StartErrors.RestoredBesideOldMember(1, options, "http://b:2380")));
     }
 
     [Fact]

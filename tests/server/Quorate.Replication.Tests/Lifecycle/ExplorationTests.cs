@@ -41,7 +41,7 @@ public sealed class ExplorationTests
     [Fact]
     public void The_exploration_finds_an_old_cluster_that_ignores_its_recovery() =>
         Assert.StartsWith(TwoClusters, Explore((own, other, isCold) =>
-            !isCold && new Kinship(own, other) is { IsSameCluster: false, IsRecovery: true } ? Ruling.Run
+            !isCold && new ClusterRelation(own, other) is { IsSameCluster: false, IsRecovery: true } ? RunDecision.Run
                 : RunRules.Decide(own, other, isCold), depth: 3));
 
     [Fact]
@@ -51,11 +51,11 @@ public sealed class ExplorationTests
     [Fact]
     public void The_exploration_finds_a_stranger_that_keeps_a_cluster_down() =>
         Assert.StartsWith(StaysDown, Explore((own, other, isCold) =>
-            isCold && other.IsRebuilt && other.ClusterId != own.ClusterId ? Ruling.GiveWay
+            isCold && other.IsRebuilt && other.ClusterId != own.ClusterId ? RunDecision.GiveWay
                 : RunRules.Decide(own, other, isCold), depth: 3));
 
     /// <summary>Returns a broken promise with the shortest sequence of events that leads to it; null if there is none.</summary>
-    private static string? Explore(Func<HostState, HostState, bool, Ruling> rules, int depth)
+    private static string? Explore(Func<HostState, HostState, bool, RunDecision> rules, int depth)
     {
         var first = new SmallWorld(rules);
         var seen = new[] { first.State }.ToHashSet();

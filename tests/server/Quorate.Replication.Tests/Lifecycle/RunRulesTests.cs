@@ -35,7 +35,7 @@ public sealed class RunRulesTests
         HostState old = Serving(7, Lineage.Parse(former)!, (1, "a"), (2, "b"), (isCopy ? 3UL : 4, "d"));
         HostState recovered = Serving(7, Lineage.Recovered(old.Lineage, new Random(1)), (3, "c"));
 
-        Assert.Equal(isCopy ? (Ruling.Run, Ruling.GiveWay) : (Ruling.GiveWay, Ruling.Run),
+        Assert.Equal(isCopy ? (RunDecision.Run, RunDecision.GiveWay) : (RunDecision.GiveWay, RunDecision.Run),
             (RunRules.Decide(old, recovered, isColdStart: false), RunRules.Decide(recovered, old, isColdStart: false)));
     }
 

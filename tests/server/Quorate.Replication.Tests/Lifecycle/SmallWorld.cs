@@ -8,7 +8,7 @@ namespace Quorate.Replication.Tests.Lifecycle;
 /// Three voters and a spare behind one DNS name. Raft and joining are reduced to their outcomes, and the real rules decide who
 /// runs. A service manager restarts every member that exits.
 /// </summary>
-internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
+internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> rules)
 {
     private const int Stranger = ModelHost.Count;
     private const ulong Founders = 0b111_0000;
@@ -28,7 +28,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
     };
 
     /// <summary>The function is pure, so all copies of a world share its results.</summary>
-    private readonly Dictionary<(ModelHost, bool, ModelHost, bool, bool), Ruling> _rulings = [];
+    private readonly Dictionary<(ModelHost, bool, ModelHost, bool, bool), RunDecision> _rulings = [];
 
     public ModelHost[] Hosts { get; private set; } = [.. Enumerable.Range(4, 3).Select(id =>
         new ModelHost(id, 1, s_founded, Founders, 0) { IsRunning = true, IsReady = true }), default];
@@ -140,7 +140,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
         Hosts[host] = Hosts[host].IsRunning ? AfterLook(host, isStart: false) : Hosts[host];
     }
 
-    /// <summary>Does what RunGate does with the rulings, and what Removal does on meeting a recovered peer.</summary>
+    /// <summary>Does what RunGate does with the decisions, and what RemovalCheck does on meeting a recovered peer.</summary>
     private ModelHost AfterLook(int host, bool isStart)
     {
         ModelHost own = Hosts[host];
@@ -155,31 +155,31 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, Ruling> rules)
             }
         }
 
-        (Ruling ruling, int cause) = (Ruling.Run, 0);
+        (RunDecision decision, int cause) = (RunDecision.Run, 0);
         for (int other = 0; other <= Stranger; other++)
         {
-            if (other != host && Reaches(host, other) && Decide(host, other, isCold) is var each && each > ruling)
+            if (other != host && Reaches(host, other) && Decide(host, other, isCold) is var each && each > decision)
             {
-                (ruling, cause) = (each, other);
+                (decision, cause) = (each, other);
             }
         }
 
         bool awaitsRival = isCold && own.Rival is { } rival && !Reaches(host, rival)
             && !(rival != Stranger && Hosts[rival].Id == 0 && IsOnSameSide(host, rival));
-        return ruling switch
+        return decision switch
         {
-            Ruling.GiveWay when own.Voters > 1 => own.Stopped with { Rival = cause },
-            Ruling.Run when !awaitsRival && (isStart || !isReplaced) => own with { IsRunning = true, Rival = null },
+            RunDecision.GiveWay when own.Voters > 1 => own.Stopped with { Rival = cause },
+            RunDecision.Run when !awaitsRival && (isStart || !isReplaced) => own with { IsRunning = true, Rival = null },
             _ => own.Stopped,
         };
     }
 
-    private Ruling Decide(int host, int other, bool isCold)
+    private RunDecision Decide(int host, int other, bool isCold)
     {
         (ModelHost own, bool leads) = (Hosts[host], HasLeader(host));
         (ModelHost told, bool otherLeads) = other == Stranger ? default : (Hosts[other], HasLeader(other));
         var key = (own, leads, told, otherLeads, isCold);
-        return _rulings.TryGetValue(key, out Ruling known) ? known : _rulings[key] = rules(own.DescribeLocally(leads),
+        return _rulings.TryGetValue(key, out RunDecision known) ? known : _rulings[key] = rules(own.DescribeLocally(leads),
             other == Stranger ? s_stranger : told.Describe(otherLeads) with { HasRemovedAsker = told.HasRemoved(own) }, isCold);
     }
 

@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Health;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -229,7 +230,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 Settings = found.Running.Options.SharedSettings,
                 RunsGo = found.ImitatesGo,
                 HasDiverged = found.Running.Divergence.Reason is not null,
-                StandingOfAsker = Member is null
+                StatusOfAsker = Member is null
                     ? null
                     : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
             }

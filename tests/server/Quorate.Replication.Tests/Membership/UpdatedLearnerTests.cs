@@ -1,6 +1,7 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;

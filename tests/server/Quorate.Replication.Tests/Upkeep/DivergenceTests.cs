@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Replication.Health;
 using Quorate.Replication.Tests.Members;
 
 namespace Quorate.Replication.Tests.Upkeep;

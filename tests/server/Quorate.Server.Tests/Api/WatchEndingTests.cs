@@ -27,17 +27,17 @@ public sealed class WatchEndingTests
         var subscribed = new TaskCompletionSource();
         var lostAt = new TaskCompletionSource<int>();
         int checks = 0;
-        var loss = new LeaderLoss(async () =>
+        var loss = new LeaderLossNotifier(async () =>
         {
             await subscribed.Task;
             return ++checks is 3 or > 6;
         }, TimeSpan.Zero, TimeProvider.System, Supervisor.Default);
-        using LeaderLoss.Subscription first = loss.Subscribe(), second = loss.Subscribe();
+        using LeaderLossNotifier.Subscription first = loss.Subscribe(), second = loss.Subscribe();
         first.Lost.Register(() => lostAt.SetResult(checks));
         subscribed.SetResult();
         Assert.Equal(6, await lostAt.Task.WaitAsync(TimeSpan.FromMinutes(1)));
 
-        using LeaderLoss.Subscription later = loss.Subscribe();
+        using LeaderLossNotifier.Subscription later = loss.Subscribe();
         Assert.Equal((true, false), (second.Lost.IsCancellationRequested, later.Lost.IsCancellationRequested));
     }
 

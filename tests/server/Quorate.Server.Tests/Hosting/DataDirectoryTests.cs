@@ -1,4 +1,4 @@
-using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Hosting;

@@ -1,5 +1,6 @@
 using Quorate.Server.Api;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
 

@@ -1,6 +1,7 @@
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Hosting.Network;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;

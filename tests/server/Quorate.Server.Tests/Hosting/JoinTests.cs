@@ -6,6 +6,8 @@ using Quorate.Protocol;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Replication;
 using Quorate.Server.Tests.Security;
 using Quorate.Storage.Files;

@@ -1,6 +1,7 @@
 using System.Reflection;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Tests.Security;
 

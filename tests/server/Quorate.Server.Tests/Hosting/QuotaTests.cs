@@ -1,4 +1,4 @@
-using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Network;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;
 using Quorate.Server.Tests.Security;

@@ -1,5 +1,5 @@
 using System.Text;
-using Quorate.Replication;
+using Quorate.Replication.Context;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

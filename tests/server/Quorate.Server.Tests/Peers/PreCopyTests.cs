@@ -110,7 +110,7 @@ public sealed class PreCopyTests
     {
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });
         var time = new FakeTimeProvider();
-        OldStates states = new Keyspace(source, new Lessor(source, time, 1)).OldStates;
+        StateReclaimer states = new Keyspace(source, new Lessor(source, time, 1)).OldStates;
         (states.Time, states.PageLimit) = (time, () => limit);
         byte round = 0;
         ValueTask Overwrite(ReadOnlyMemory<byte> part)
@@ -123,7 +123,7 @@ public sealed class PreCopyTests
             }
 
             source.Commit();
-            time.Advance(OldStates.Interval);
+            time.Advance(StateReclaimer.Interval);
             return default;
         }
 

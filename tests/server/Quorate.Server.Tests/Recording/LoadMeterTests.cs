@@ -61,7 +61,8 @@ public sealed class LoadMeterTests
         {
             _time.Advance(TimeSpan.FromMicroseconds(100));
             var key = ByteString.CopyFromUtf8(number % 20 == 19 ? new string('h', 5000) : $"/cold/{number}");
-            meter.Add(new FinishedCall(new Caller("app", null), "Range", [new Access(default, key, ByteString.Empty)]), default);
+            meter.Add(new FinishedCall(new Caller("app", null), "Range", [new RecordedAccess(default, key, ByteString.Empty)]),
+                default);
         }
 
         KeyLoad hot = Assert.Single(meter.Report(LoadMeter.MaxWindow).ToMessage(null).Keys);

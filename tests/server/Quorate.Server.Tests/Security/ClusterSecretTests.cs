@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Network;
 using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Transport.Issuing;

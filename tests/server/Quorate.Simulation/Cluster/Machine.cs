@@ -1,5 +1,5 @@
 using System.Globalization;
-using Quorate.Replication;
+using Quorate.Replication.Health;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
@@ -353,7 +353,7 @@ public sealed partial class Machine
             return;
         }
 
-        bool isOutdated = member.Failure?.Message == Refusals.OutdatedData;
+        bool isOutdated = member.Failure?.Message == StartErrors.OutdatedData;
         if (member.Failure is { } failure && !isOutdated)
         {
             if (Is<SimulatedCrashException>(failure))

@@ -357,7 +357,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             return null;
         }
 
-        Standing? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
+        MembershipStatus? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
         return asker is not null && standing is null
             ? null
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
@@ -369,7 +369,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                     { IsReady: true, LeaderId: not 0 } => null,
                     _ => new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
                 },
-                StandingOfAsker = standing,
+                StatusOfAsker = standing,
                 RunsGo = machine.Number % 2 == 0,
             };
     }

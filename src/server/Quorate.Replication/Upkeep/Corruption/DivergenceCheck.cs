@@ -1,5 +1,8 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
+using Quorate.Replication.Health;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -96,7 +99,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
             peers = [go[turn]];
         }
 
-        List<Finding> findings = await _comparison.CompareAsync(peers, hashes: isQuick || isHashDue).ConfigureAwait(false);
+        List<ComparisonResult> findings =
+            await _comparison.CompareAsync(peers, hashes: isQuick || isHashDue).ConfigureAwait(false);
 
         // Stored hashes cost nothing. Where compactions are more frequent than hashes are due, they spare the peers all scans.
         bool hasStored = findings.Exists(each => each.StoredHashAgrees is not null);
@@ -116,7 +120,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     }
 
     /// <summary>Counts a finding for or against its peer. An inconclusive one changes nothing.</summary>
-    private void Count(Finding finding)
+    private void Count(ComparisonResult finding)
     {
         ulong id = finding.Peer.Member.Id;
         Suspicion? known = _suspicions.GetValueOrDefault(id);
@@ -137,14 +141,16 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         _response.Withdraw(peer);
     }
 
-    private bool IsConfirmed(Finding finding) => _suspicions.GetValueOrDefault(finding.Peer.Member.Id)?.Rounds == Confirmations;
+    private bool IsConfirmed(ComparisonResult finding) =>
+        _suspicions.GetValueOrDefault(finding.Peer.Member.Id)?.Rounds == Confirmations;
 
-    private async Task ConcludeAsync(List<Finding> findings)
+    private async Task ConcludeAsync(List<ComparisonResult> findings)
     {
-        Finding[] differing = [.. findings.Where(each => each.Differs && IsConfirmed(each))];
-        ClusterMember[] MembersLike(Finding finding) =>
+        ComparisonResult[] differing = [.. findings.Where(each => each.Differs && IsConfirmed(each))];
+        ClusterMember[] MembersLike(ComparisonResult finding) =>
             [.. differing.Where(finding.DiffersLike).Select(each => each.Peer.Member)];
-        Finding? ofMajority = differing.FirstOrDefault(each => IsMajority(MembersLike(each).Select(member => member.Id)));
+        ComparisonResult? ofMajority =
+            differing.FirstOrDefault(each => IsMajority(MembersLike(each).Select(member => member.Id)));
         if (ofMajority is not null && local.Options.DivergenceMode == DivergenceMode.Stop)
         {
             string beginning = await _comparison.FindBeginningAsync(ofMajority).ConfigureAwait(false);
@@ -153,7 +159,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
 
         bool isInMajority = IsMajority([local.Id, .. findings.Where(each => each.Agrees).Select(each => each.Peer.Member.Id)]);
-        foreach (Finding finding in differing.Where(each => !_response.HasWarnedOf(each.Peer.Member.Id)))
+        foreach (ComparisonResult finding in differing.Where(each => !_response.HasWarnedOf(each.Peer.Member.Id)))
         {
             ClusterMember? outsider = isInMajority ? finding.Peer.Member : null;
             outsider = ofMajority is null ? outsider : local.Cluster.Members.GetValueOrDefault(local.Id);

@@ -1,3 +1,4 @@
+using Quorate.Replication.Context;
 using Quorate.Replication.Starting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -31,7 +32,7 @@ internal sealed class DivergenceResponse(MemberContext local)
     {
         Announce($"the keys of {_options.Name} differ from those of a majority "
             + $"({string.Join(", ", majority.Select(member => member.Name))}); the difference began {beginning}. "
-            + Refusals.ReplaceDiverged(_options.Name));
+            + StartErrors.ReplaceDiverged(_options.Name));
         while (!_fences.TryStoreDivergence(local.Divergence.Reason!))
         {
             await _options.Time.PauseAsync(_options.ElectionTimeout, local.Ending).ConfigureAwait(false);
@@ -46,7 +47,7 @@ internal sealed class DivergenceResponse(MemberContext local)
         string difference = $"the keys of {peer.Name} and {_options.Name} differ; the difference began {beginning}";
         string remedy = outsider is null
             ? "No majority of the voters is known to agree: compare the members' keys, and replace those that are wrong"
-            : $"{outsider.Name} differs from a majority. {Refusals.ReplaceDiverged(outsider.Name)}";
+            : $"{outsider.Name} differs from a majority. {StartErrors.ReplaceDiverged(outsider.Name)}";
         _warnings[peer.Id] = $"{difference}. {remedy}";
         local.Divergence.Warnings = [.. _warnings.Values];
         _log.Warn("the keys of a peer differ from this member's", _log.Local, ("remote-peer-id", peer.HexId),

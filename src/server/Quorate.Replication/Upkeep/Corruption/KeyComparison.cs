@@ -1,5 +1,7 @@
 using Quorate.Mvcc;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 
 namespace Quorate.Replication.Upkeep.Corruption;
@@ -39,15 +41,15 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Whether each peer scans its database, once. The first hashes at its current revision, and the others at the same one if
     /// they have it, which shows whether they agree with each other.
     /// </param>
-    public async Task<List<Finding>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
+    public async Task<List<ComparisonResult>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
     {
-        var findings = new List<Finding>();
+        var findings = new List<ComparisonResult>();
         long revision = 0;
         KeyHash? own = null;
         _took = hashes ? (TimeSpan.Zero, _took.Last) : _took;
         foreach (PeerAnswer peer in peers)
         {
-            Finding? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
+            ComparisonResult? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
             if (hashes && await ScanAsync(peer, revision).ConfigureAwait(false) is { Answer: var theirs } scan)
             {
                 revision = revision == 0 ? theirs.HashRevision : revision;
@@ -71,7 +73,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Finds where a difference began by bisection, and returns words such as "at revision 7". They give bounds if the history is
     /// compacted, or if hashing takes too long.
     /// </summary>
-    public async Task<string> FindBeginningAsync(Finding finding)
+    public async Task<string> FindBeginningAsync(ComparisonResult finding)
     {
         long start = _time.GetTimestamp();
         long low = Math.Max(_keyspace.CompactedRevision, 1), high = finding.DiffersAt;
@@ -97,9 +99,9 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     }
 
     /// <summary>Makes a peer hash at a revision; at its current one if that is 0, or if the peer does not have it.</summary>
-    private async Task<Finding?> ScanAsync(PeerAnswer peer, long revision)
+    private async Task<ComparisonResult?> ScanAsync(PeerAnswer peer, long revision)
     {
-        Finding? scan = revision == 0 ? null : await CompareRevisionAsync(peer, revision).ConfigureAwait(false);
+        ComparisonResult? scan = revision == 0 ? null : await CompareRevisionAsync(peer, revision).ConfigureAwait(false);
         scan ??= await CompareRevisionAsync(peer, 0).ConfigureAwait(false);
         return scan is { Answer.Hash: HashOfNothing }
             ? await CompareRevisionAsync(peer, scan.Answer.HashRevision).ConfigureAwait(false)
@@ -110,7 +112,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Requests the hash of the last compaction but one. A peer answers that from memory or refuses, but never scans for it (spec
     /// 03 §4.5), and its answer has its current revision.
     /// </summary>
-    private async Task<Finding?> CompareRevisionFreelyAsync(PeerAnswer peer)
+    private async Task<ComparisonResult?> CompareRevisionFreelyAsync(PeerAnswer peer)
     {
         long stored = _keyspace.CompactionHashes is [.., var last] ? last.CompactRevision : 0;
         if (stored <= 0 || _notStored.GetValueOrDefault(peer.Member.Id) == stored)
@@ -118,7 +120,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
             return null;
         }
 
-        Finding? finding = null;
+        ComparisonResult? finding = null;
         for (int sample = 0; sample < Samples && finding is null or { IsQuiet: false, Lead: 0 }; sample++)
         {
             finding = await CompareRevisionAsync(peer, stored).ConfigureAwait(false);
@@ -144,7 +146,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// member had applied before; and after one of its own, this member has applied at least what the peer had. 3.4 has no route
     /// for such a read, so being behind proves nothing there.
     /// </summary>
-    private async Task<Finding?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
+    private async Task<ComparisonResult?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
     {
         long before = _keyspace.Revision;
         bool hasCaughtUp = await local.Transport.CanReadAsync(peer.Member, local.Ending).ConfigureAwait(false);
@@ -166,7 +168,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         answer = answer with { HashRevision = hashRevision == 0 ? theirs : hashRevision };
         long after = _keyspace.Revision;
         long lead = Math.Max(theirs - after, 0) + (hasCaughtUp ? Math.Min(theirs - before, 0) : 0);
-        return new Finding(peer, answer, lead, IsQuiet: before == after);
+        return new ComparisonResult(peer, answer, lead, IsQuiet: before == after);
     }
 
     /// <summary>Returns this member's hash; null if members with the same keys could have different ones.</summary>

@@ -42,7 +42,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
     /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
     public async Task<IMessage> RunAsync(IUnaryHandler handler, IMessage request, ServerCallContext call)
     {
-        using EndlessCall? endless = EndlessCall.Begin(_method, services, call);
+        using LongLivedCall? endless = LongLivedCall.Begin(_method, services, call);
         try
         {
             await AdmitAsync(request, call).ConfigureAwait(false);
@@ -83,7 +83,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
 
     private async Task<Task> OutcomeAsync(Func<Task> handler, ServerCallContext call)
     {
-        using EndlessCall? endless = EndlessCall.Begin(_method, services, call);
+        using LongLivedCall? endless = LongLivedCall.Begin(_method, services, call);
         Exception? error;
         try
         {

@@ -20,7 +20,8 @@ internal sealed class GatewayCall : ClientCall
     private Metadata? _headers;
     private Dictionary<object, object>? _state;
 
-    public GatewayCall(HttpContext http, IMethod method, Charges charges, TimeSpan? timeout, CancellationToken cancellation)
+    public GatewayCall(HttpContext http, IMethod method, ConnectionCharges charges, TimeSpan? timeout,
+        CancellationToken cancellation)
         : base(new CallMemory(charges), timeout)
     {
         _http = http;
@@ -115,11 +116,11 @@ internal sealed class GatewayCall : ClientCall
         const int PieceCost = 16;
         try
         {
-            for (Pace? pace = null; writePiece();)
+            for (LoopPacer? pace = null; writePiece();)
             {
                 await FlushAsync(cancellation);
                 Work?.Progress();
-                await (pace ??= new Pace(Account)).StepAsync(PieceCost);
+                await (pace ??= new LoopPacer(Account)).StepAsync(PieceCost);
                 cancellation.ThrowIfCancellationRequested();
             }
         }

@@ -101,10 +101,10 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     {
         long now = Stopwatch.GetTimestamp();
         TimeSpan duration = Stopwatch.GetElapsedTime(call.Start, now);
-        Access[] keys =
+        RecordedAccess[] keys =
             call is { Result: null, Proposal: not null, Request: LeaseRevokeRequest revoke } && CallClassifier.IsUncertain(status)
                 ? context.Calls.KeysOfLease(call.Caller, revoke.ID)
-                : Accesses.Of(call.Proposal ?? call.Request, call.Result);
+                : AccessFinder.Of(call.Proposal ?? call.Request, call.Result);
         CallKinds intent = _classifier.IntentOf(call.Request, keys);
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
@@ -120,10 +120,10 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
             Kinds = kinds,
             IsWrite = intent != CallKinds.None || isIdleTxn,
             IsConflict = isIdleTxn && ((call.Result as LazyResponse)?.Message ?? call.Result) is TxnResponse { Succeeded: false },
-            Subject = kinds == CallKinds.None ? "" : Subjects.Of(call.Request, call.Result, context.Member.Auth),
+            Subject = kinds == CallKinds.None ? "" : CallSubjects.Of(call.Request, call.Result, context.Member.Auth),
             Revision = RevisionOf(call.Result),
             Outcome = status.StatusCode,
-            Error = hasFixedError ? Subjects.Truncate(status.Detail) : "",
+            Error = hasFixedError ? CallSubjects.Truncate(status.Detail) : "",
             RequestBytes = call.RequestBytes,
             ResponseBytes = call.ResponseBytes,
             Ended = now,

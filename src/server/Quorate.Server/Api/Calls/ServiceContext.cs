@@ -8,7 +8,7 @@ using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Replication;
+using Quorate.Replication.Requests;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Tenants;
 using Quorate.Server.Logging;
@@ -36,7 +36,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     private readonly RequestTimes _times = new(member.Options.Metrics);
     private readonly CancellationTokenSource _stopping = new();
-    private LeaderLoss? _leaderLoss;
+    private LeaderLossNotifier? _leaderLoss;
     private int _endlessCalls;
 
     public IMember Member => member;
@@ -76,7 +76,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>Cancelled when the server begins to close its client listeners. The member still accepts proposals.</summary>
     internal CancellationToken Stopping => _stopping.Token;
 
-    internal LeaderLoss LeaderLoss => LazyInitializer.EnsureInitialized(ref _leaderLoss, () => new(
+    internal LeaderLossNotifier LeaderLoss => LazyInitializer.EnsureInitialized(ref _leaderLoss, () => new(
         () => Task.FromResult(member.LeaderId != 0), member.Options.ElectionTimeout, member.Options.Time, Accounts.Supervisor));
 
     /// <summary>Calls of the JSON gateway that the server waits for when it stops.</summary>

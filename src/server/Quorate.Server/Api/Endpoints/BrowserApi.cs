@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
-using Quorate.Replication;
+using Quorate.Replication.Requests;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
 using Quorate.Server.Recording;

@@ -53,7 +53,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
     private async Task RespondAsync(HttpContext http, string path, CallerGroup group)
     {
-        Charges charges = services.AccountFinder.ChargesOf(http);
+        ConnectionCharges charges = services.AccountFinder.ChargesOf(http);
         (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
         string token = CallMetadata.WithoutScheme(http.Request.Headers.Authorization.ToString());
         await using EtcdClient client = _clients.Create(http, token, call =>

@@ -129,7 +129,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         {
             if (!held.TryAdd(Math.Min(Copies * size, call.Account.Budget.Limit / 4)))
             {
-                throw Shortage.Error();
+                throw BudgetError.Error();
             }
 
             await call.Account.StartJob().TurnAsync();
@@ -169,7 +169,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// of any size, so they are cut.
     /// </summary>
     private static string TextOf(Exception error) =>
-        (error is JsonException json ? ForeignProse.OfJson(json) : null)
+        (error is JsonException json ? LibraryErrorText.OfJson(json) : null)
         ?? error.Message[..Math.Min(error.Message.Length, MaxErrorText)];
 
     /// <summary>The requests of a stream, which are consecutive JSON values in the body.</summary>

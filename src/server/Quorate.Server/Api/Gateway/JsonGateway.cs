@@ -84,7 +84,7 @@ internal sealed class JsonGateway
         Status status = ReadTimeout(http, out TimeSpan? timeout);
         using (WorkCounter.Call? work = recorder is { IsUnary: true, IsEndless: false } ? _context.GatewayWork.Begin() : null)
         {
-            Charges charges = _context.AccountFinder.ChargesOf(http);
+            ConnectionCharges charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
             using Activity? span = RequestSpans.BeginCall(call);
             Activity.Current = span ?? Activity.Current;

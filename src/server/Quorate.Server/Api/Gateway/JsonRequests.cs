@@ -51,7 +51,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
         }
         catch (OperationCanceledException) when (lost.IsCancellationRequested && !cancellation.IsCancellationRequested)
         {
-            throw Shortage.Error();
+            throw BudgetError.Error();
         }
 
         if (json.Length > SmallSize)
@@ -60,7 +60,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
         }
 
         cancellation.ThrowIfCancellationRequested();
-        ArraySegment<byte> whole = json.Take() ?? throw Shortage.Error();
+        ArraySegment<byte> whole = json.Take() ?? throw BudgetError.Error();
         T request = parse(whole);
         OutputBuffer.Return(whole.Array!);
         return request;
@@ -105,7 +105,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
             _body.AdvanceTo(bytes.End);
             if (!isKept)
             {
-                throw length <= limits.MaxJsonBytes ? Shortage.Error()
+                throw length <= limits.MaxJsonBytes ? BudgetError.Error()
                     : new RpcException(MessagePrefix.TooLarge(length, limits.MaxReceiveBytes));
             }
 
@@ -128,7 +128,7 @@ internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayL
             using Reservation held = memory.Account.Reserve(evict: null);
             if (!held.TryAdd(ahead, memory.Account.Budget.StreamHeadroom))
             {
-                throw Shortage.Error();
+                throw BudgetError.Error();
             }
 
             await admission.WaitAsync(cancellation);

@@ -43,7 +43,7 @@ internal sealed class CallService(ServiceContext services) : Protocol.Observing.
         await job.TurnAsync();
         double seconds = request.Seconds > 0 ? Math.Min(request.Seconds, LoadMeter.MaxWindow.TotalSeconds) : DefaultSeconds;
         CallLoadResponse response = services.Calls.Load.Report(TimeSpan.FromSeconds(seconds)).ToMessage(reader);
-        var census = new HolderCensus(reader);
+        var census = new HeldResourceCounter(reader);
         await job.TurnAsync();
         census.Add(services.AccountFinder.Open, asking: context);
         census.Add(services.Member.Leases);

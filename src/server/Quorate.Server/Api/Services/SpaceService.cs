@@ -16,7 +16,7 @@ namespace Quorate.Server.Api.Services;
 internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
 {
     /// <summary>The memory for one prefix and one key of the response, as objects and encoded.</summary>
-    private const int BytesPerRow = 4 * Footprint.MaxNameBytes;
+    private const int BytesPerRow = 4 * SpaceTotals.MaxNameBytes;
 
     private int _running;
 

@@ -22,7 +22,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
     private static readonly WriteOptions s_more = new(WriteFlags.BufferHint);
     private static readonly WriteOptions s_last = new();
 
-    private readonly Pace _pace = new(stream.Account);
+    private readonly LoopPacer _pace = new(stream.Account);
     private readonly IResumableWriter? _resumable = writer as IResumableWriter;
     private readonly IServerStreamWriter<WatchFrame>? _frames = writer as IServerStreamWriter<WatchFrame>;
     private long _unsent;

@@ -16,7 +16,7 @@ namespace Quorate.Server.Api.Services;
 /// </summary>
 internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 {
-    /// <summary>What handling a request costs, in the units of <see cref="Pace"/>.</summary>
+    /// <summary>What handling a request costs, in the units of <see cref="LoopPacer"/>.</summary>
     private const int RequestCost = 4;
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
@@ -83,7 +83,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private async Task ReadRequestsAsync(IAsyncStreamReader<WatchRequest> requests, WatchStream stream,
         Dictionary<long, Activity> spans, ServerCallContext context, CancellationToken ended)
     {
-        var pace = new Pace(stream.Account);
+        var pace = new LoopPacer(stream.Account);
         while (await pace.NextAsync(NextAsync(requests, ended)).ConfigureAwait(false))
         {
             await pace.StepAsync(RequestCost);

@@ -28,7 +28,7 @@ internal abstract class ActiveLimit(LimitRole role)
     /// <summary>The end of the text of a refusal, such as "may have 10 leases".</summary>
     protected abstract string Rule { get; }
 
-    public virtual Claim ClaimOf(InternalRaftRequest request) =>
+    public virtual LimitReservation ClaimOf(InternalRaftRequest request) =>
         new(this, request.LeaseGrant is null ? CostOfPuts(request, CostOf) : CostOfLease);
 
     /// <summary>Completes when <see cref="Used"/> is up to date, or when it is not worth waiting longer for that.</summary>
@@ -37,18 +37,19 @@ internal abstract class ActiveLimit(LimitRole role)
     /// <summary>Whether <see cref="Used"/> may be too low until <see cref="RefreshAsync"/> completes.</summary>
     public virtual bool IsUnknown => false;
 
-    public virtual bool HasRoomFor(Claim claim, InternalRaftRequest request) => Used + Reserved + claim.Cost <= Role.Max;
+    public virtual bool HasRoomFor(LimitReservation claim, InternalRaftRequest request) =>
+        Used + Reserved + claim.Cost <= Role.Max;
 
     /// <summary>
     /// Whether a claim would fit if it were not for the reservations of other requests, so that waiting for those may help.
     /// Reservations can be too high: a write that is applied but not yet answered is also counted in <see cref="Used"/>, and a
     /// transaction may take a branch that puts nothing.
     /// </summary>
-    public bool MayGetRoomFor(Claim claim) => Reserved > 0 && Used + claim.Cost <= Role.Max;
+    public bool MayGetRoomFor(LimitReservation claim) => Reserved > 0 && Used + claim.Cost <= Role.Max;
 
-    public virtual void Reserve(Claim claim) => Reserved += claim.Cost;
+    public virtual void Reserve(LimitReservation claim) => Reserved += claim.Cost;
 
-    public virtual void Release(Claim claim) => Reserved -= claim.Cost;
+    public virtual void Release(LimitReservation claim) => Reserved -= claim.Cost;
 
     /// <summary>Counts a refusal and returns its error.</summary>
     public EtcdException Refuse()

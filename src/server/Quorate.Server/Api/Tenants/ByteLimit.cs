@@ -77,13 +77,13 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
         }
     }
 
-    public override void Reserve(Claim claim)
+    public override void Reserve(LimitReservation claim)
     {
         _largestReserved = Math.Max(_largestReserved, claim.Cost);
         base.Reserve(claim);
     }
 
-    public override void Release(Claim claim)
+    public override void Release(LimitReservation claim)
     {
         base.Release(claim);
         _largestReserved = Reserved == 0 ? 0 : _largestReserved;

@@ -19,7 +19,7 @@ internal sealed class KeyLimit(LimitRole role, Keyspace keyspace) : ActiveLimit(
 
     protected override string Rule => $"is limited to {Role.Max} keys";
 
-    public override Claim ClaimOf(InternalRaftRequest request)
+    public override LimitReservation ClaimOf(InternalRaftRequest request)
     {
         List<ByteString> keys = [];
         long cost = CostOfPuts(request, put =>
@@ -32,10 +32,10 @@ internal sealed class KeyLimit(LimitRole role, Keyspace keyspace) : ActiveLimit(
             keys.Add(put.Key);
             return 1;
         });
-        return new Claim(this, cost, keys);
+        return new LimitReservation(this, cost, keys);
     }
 
-    public override bool HasRoomFor(Claim claim, InternalRaftRequest request)
+    public override bool HasRoomFor(LimitReservation claim, InternalRaftRequest request)
     {
         if (claim.Keys!.TrueForAll(key => keyspace.HasKey(key.Span)) || Used + _pending.Count + claim.Cost <= Role.Max)
         {
@@ -48,9 +48,10 @@ internal sealed class KeyLimit(LimitRole role, Keyspace keyspace) : ActiveLimit(
         return occupied + CostOfPuts(request, put => IsNew(put.Key) ? 1 : 0) <= Role.Max;
     }
 
-    public override void Reserve(Claim claim) => claim.Keys!.ForEach(key => _pending[key] = _pending.GetValueOrDefault(key) + 1);
+    public override void Reserve(LimitReservation claim) =>
+        claim.Keys!.ForEach(key => _pending[key] = _pending.GetValueOrDefault(key) + 1);
 
-    public override void Release(Claim claim)
+    public override void Release(LimitReservation claim)
     {
         foreach (ByteString key in claim.Keys!)
         {

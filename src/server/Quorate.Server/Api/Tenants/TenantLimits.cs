@@ -83,7 +83,7 @@ internal sealed class TenantLimits
             _member.Auth.CheckApplied(request, static _ => []);
         }
 
-        var claims = new Claim[limits.Count];
+        var claims = new LimitReservation[limits.Count];
         if (limits.Exists(static limit => limit.IsUnknown) || TryReserve(request, limits, claims, out _) is not null)
         {
             // The use of a prefix may not be measured yet, or a compaction may have made room.
@@ -124,7 +124,7 @@ internal sealed class TenantLimits
         }
     }
 
-    private void EndFlight(Claim claim)
+    private void EndFlight(LimitReservation claim)
     {
         TaskCompletionSource? answered;
         lock (_lock)
@@ -153,7 +153,8 @@ internal sealed class TenantLimits
     /// A task that completes when pending writes have been answered, after which the limit may have room; null if the refusal is
     /// final.
     /// </param>
-    private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, Claim[] claims, out Task? answered)
+    private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, LimitReservation[] claims,
+        out Task? answered)
     {
         answered = null;
         for (int index = 0; index < claims.Length; index++)
@@ -163,7 +164,7 @@ internal sealed class TenantLimits
 
         lock (_lock)
         {
-            foreach (Claim claim in claims)
+            foreach (LimitReservation claim in claims)
             {
                 if (claim.Cost > 0 && !claim.Limit.HasRoomFor(claim, request))
                 {
@@ -174,7 +175,7 @@ internal sealed class TenantLimits
                 }
             }
 
-            foreach (Claim claim in claims)
+            foreach (LimitReservation claim in claims)
             {
                 claim.Limit.Reserve(claim);
                 claim.Limit.InFlight.Add();
@@ -184,11 +185,11 @@ internal sealed class TenantLimits
         return null;
     }
 
-    private void Release(Claim[] claims)
+    private void Release(LimitReservation[] claims)
     {
         lock (_lock)
         {
-            foreach (Claim claim in claims)
+            foreach (LimitReservation claim in claims)
             {
                 claim.Limit.Release(claim);
             }

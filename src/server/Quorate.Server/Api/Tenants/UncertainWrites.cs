@@ -7,21 +7,21 @@ namespace Quorate.Server.Api.Tenants;
 /// thread-safe.
 /// </summary>
 /// <param name="release">Gives room back.</param>
-internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
+internal sealed class UncertainWrites(IMember member, Action<LimitReservation[]> release)
 {
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly List<Claim> _claims = [];
+    private readonly List<LimitReservation> _claims = [];
     private bool _isWaiting;
 
     /// <summary>
     /// The claims that are being waited for now. They are kept in a field so that they are still released if the supervisor
     /// restarts the task.
     /// </summary>
-    private Claim[]? _releasing;
+    private LimitReservation[]? _releasing;
 
-    public void Add(Claim[] claims)
+    public void Add(LimitReservation[] claims)
     {
         lock (_lock)
         {
@@ -51,11 +51,11 @@ internal sealed class UncertainWrites(IMember member, Action<Claim[]> release)
         }
     }
 
-    private Claim[]? Take()
+    private LimitReservation[]? Take()
     {
         lock (_lock)
         {
-            Claim[] claims = [.. _claims];
+            LimitReservation[] claims = [.. _claims];
             _claims.Clear();
             _isWaiting = claims.Length > 0;
             return _isWaiting ? claims : null;

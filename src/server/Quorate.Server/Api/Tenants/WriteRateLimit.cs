@@ -32,7 +32,7 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
     protected override long CostOfLease => 1;
 
     /// <summary>A transaction with more puts than the bucket holds passes when that is empty, and overfills it.</summary>
-    public override bool HasRoomFor(Claim claim, InternalRaftRequest request)
+    public override bool HasRoomFor(LimitReservation claim, InternalRaftRequest request)
     {
         lock (_lock)
         {
@@ -41,7 +41,7 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
         }
     }
 
-    public override void Reserve(Claim claim)
+    public override void Reserve(LimitReservation claim)
     {
         lock (_lock)
         {
@@ -50,7 +50,7 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
         }
     }
 
-    public override void Release(Claim claim)
+    public override void Release(LimitReservation claim)
     {
         // Nothing to release: a write counts against the rate even after it is answered, and the bucket drains only with time.
     }

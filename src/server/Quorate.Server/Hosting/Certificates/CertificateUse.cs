@@ -56,7 +56,7 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
 
     private UsedCertificate DescribeOwn(X509Certificate2 leaf)
     {
-        var expiry = Expiry.Of(leaf);
+        var expiry = CertificateExpiry.Of(leaf);
         return new UsedCertificate(name, leaf.Subject, certFile,
             own is RenewingCertificate ? expiry with { Warning = expiry.End } : expiry, !IsGenerated, Remedy);
     }
@@ -70,8 +70,8 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
             .Concat(used.Select(ca => (Ca: ca, File: caFile,
                 IsEssential: chain.Any(link => link.Issuer == ca.Subject) || used.All(other => other.NotAfter <= ca.NotAfter))))
             .OrderByDescending(each => each.Ca.NotAfter).DistinctBy(each => each.Ca.GetPublicKeyString())
-            .Select(each => new UsedCertificate($"{name}_ca", each.Ca.Subject, each.File, Expiry.Of(each.Ca, isCa: true),
-                each.IsEssential && !hasValidPath, Remedy));
+            .Select(each => new UsedCertificate($"{name}_ca", each.Ca.Subject, each.File,
+                CertificateExpiry.Of(each.Ca, isCa: true), each.IsEssential && !hasValidPath, Remedy));
     }
 
     /// <summary>A bundle may have a hundred CAs, of which some have always expired. Only those in use matter.</summary>

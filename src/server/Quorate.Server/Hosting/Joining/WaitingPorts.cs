@@ -32,7 +32,7 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
 
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
-        var gate = new TlsGate(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
+        var gate = new TlsAcceptor(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
         EtcdUrl[] outward = Outward(clientUrls);
         await ServeClientsAsync().ConfigureAwait(false);
 

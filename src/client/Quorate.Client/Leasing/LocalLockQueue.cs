@@ -1,0 +1,70 @@
+namespace Quorate.Client.Leasing;
+
+/// <summary>
+/// Lets the tasks of one session take turns. For the cluster, a lock belongs to a session, so it would give the same lock to
+/// every task of that session. The first task to ask has the turn for a name. The others wait in the order in which they came.
+/// </summary>
+internal sealed class LocalLockQueue
+{
+    private readonly Lock _lock = new();
+
+    /// <summary>The waiting tasks for each name that somebody uses. A list is created when a second task comes.</summary>
+    private readonly Dictionary<EtcdBytes, LinkedList<TaskCompletionSource>?> _waiting = [];
+
+    /// <summary>Takes the turn if no task has it.</summary>
+    public bool TryEnter(EtcdBytes name)
+    {
+        lock (_lock)
+        {
+            return _waiting.TryAdd(name, null);
+        }
+    }
+
+    /// <summary>Waits for the turn.</summary>
+    public async Task WaitAsync(EtcdBytes name, CancellationToken cancellation)
+    {
+        var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_lock)
+        {
+            if (_waiting.TryAdd(name, null))
+            {
+                return;
+            }
+
+            (_waiting[name] ??= []).AddLast(turn);
+        }
+
+        using CancellationTokenRegistration registration = cancellation.Register(() => turn.TrySetCanceled(cancellation));
+        try
+        {
+            await turn.Task.ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            lock (_lock)
+            {
+                _waiting.GetValueOrDefault(name)?.Remove(turn);
+            }
+
+            throw;
+        }
+    }
+
+    /// <summary>Gives the turn to the next waiting task.</summary>
+    public void Leave(EtcdBytes name)
+    {
+        lock (_lock)
+        {
+            while (_waiting[name] is { First: { } next } others)
+            {
+                others.RemoveFirst();
+                if (next.Value.TrySetResult())
+                {
+                    return;
+                }
+            }
+
+            _waiting.Remove(name);
+        }
+    }
+}

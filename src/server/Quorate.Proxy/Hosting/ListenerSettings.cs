@@ -1,0 +1,108 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using Quorate.CommandLine;
+using Quorate.Http.Http2;
+using Quorate.Http.Tls;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
+using Quorate.Server.Security;
+using Quorate.Transport.NameResolution;
+
+namespace Quorate.Proxy.Hosting;
+
+/// <summary>The configuration for clients: addresses, TLS and limits.</summary>
+/// <param name="Limits">The limits of HTTP/2 connections.</param>
+internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<EtcdUrl> MetricsUrls, TlsFiles Tls,
+    Http2Limits Limits)
+{
+    public static ListenerSettings From(ListenOptions options, string trustedCaFile, EtcdLog log)
+    {
+        string address = options.Address, metrics = options.MetricsUrl;
+        TlsFiles tls = Files(options, trustedCaFile, log);
+        string url = $"{(tls.IsConfigured ? "https" : "http")}://{address}";
+        foreach (string each in (string[])[url, .. metrics.Length > 0 ? [metrics] : Array.Empty<string>()])
+        {
+            if (EtcdUrl.GetValidationError(each) is { } invalid)
+            {
+                throw new CommandException(ExitCodes.Error, each == url && !address.Contains(':', StringComparison.Ordinal)
+                    ? $"listen tcp: address {address}: missing port in address" : invalid);
+            }
+        }
+
+        if (tls.IsConfigured)
+        {
+            try
+            {
+                tls.Check();
+            }
+            catch (IOException error)
+            {
+                throw new CommandException(ExitCodes.Error, error.Message);
+            }
+        }
+
+        var limits = Http2Limits.Of(
+            options.MaxConcurrentStreams,
+            options.MinPingInterval,
+            options.PingInterval,
+            options.PingTimeout);
+        return new ListenerSettings([.. EtcdUrl.ParseList(url).Select(Resolve)], [.. EtcdUrl.ParseList(metrics).Select(Resolve)],
+            tls, limits);
+    }
+
+    /// <summary>Unlike a member, the proxy may listen on a host name.</summary>
+    private static EtcdUrl Resolve(EtcdUrl url)
+    {
+        if (url.IsUnix || url.Host is "" or "localhost" || IPAddress.TryParse(url.Host, out _))
+        {
+            return url;
+        }
+
+        try
+        {
+            IPAddress[] addresses = HostLookup.FindAsync(url.Host, CancellationToken.None).GetAwaiter().GetResult();
+            return EtcdUrl.Parse($"{url.Scheme}://{new IPEndPoint(HostLookup.PreferIPv4(addresses), url.Port)}");
+        }
+        catch (SocketException error)
+        {
+            throw new CommandException(ExitCodes.Error, $"listen tcp: lookup {url.Host}: {error.Message}");
+        }
+    }
+
+    private static TlsFiles Files(ListenOptions options, string trustedCaFile, EtcdLog log)
+    {
+        string certificate = options.CertFile, key = options.KeyFile;
+        if (options.AutoTls && certificate.Length + key.Length == 0)
+        {
+            string directory = Path.Combine(options.DataDirectory, "fixtures", "proxy");
+            string host = options.Address[..Math.Max(0, options.Address.LastIndexOf(':'))].Trim('[', ']');
+            (certificate, key) = SelfSignedCertificate.Ensure(directory, [host], options.SelfSignedYears, log);
+        }
+
+        return new TlsFiles
+        {
+            CertFile = certificate,
+            KeyFile = key,
+            TrustedCaFile = trustedCaFile,
+            CrlFile = options.CrlFile,
+            CipherSuites = [.. options.CipherSuites.Where(suite => suite.Length > 0)],
+            Protocols = Protocols(options),
+        };
+    }
+
+    private static SslProtocols Protocols(ListenOptions options)
+    {
+        string lowest = options.MinTlsVersion, highest = options.MaxTlsVersion;
+        foreach (string version in (string[])[lowest, highest])
+        {
+            if (version is not ("" or "TLS1.2" or "TLS1.3"))
+            {
+                throw new CommandException(ExitCodes.Error, $"unexpected TLS version \"{version}\"");
+            }
+        }
+
+        return (lowest == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
+            | (highest == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
+    }
+}

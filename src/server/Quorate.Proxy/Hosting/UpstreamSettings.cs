@@ -1,0 +1,86 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Client;
+using Quorate.Client.Connections;
+using Quorate.CommandLine;
+using Quorate.Proxy.Api;
+using Quorate.Proxy.Commands;
+using Quorate.Server.Logging;
+
+namespace Quorate.Proxy.Hosting;
+
+/// <summary>The configuration of the connections to the members.</summary>
+internal sealed record UpstreamSettings(EtcdClientOptions Options)
+{
+    public static async Task<UpstreamSettings> FromAsync(UpstreamOptions options, DiscoveryOptions discovery, EtcdLog log)
+    {
+        IReadOnlyList<ServiceTarget> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
+        IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
+        if (endpoints.All(string.IsNullOrWhiteSpace))
+        {
+            throw new CommandException(ExitCodes.Error, "etcdclient: no available endpoints");
+        }
+
+        EtcdClientOptions client = ToOptions(options, endpoints);
+        return new UpstreamSettings(client with
+        {
+            MemberRefresh = options.SyncInterval > TimeSpan.Zero ? options.SyncInterval : null,
+            NeverReadsBackwards = options.NeverReadsBackwards,
+            KeepsIdleConnectionsAlive = options.PingsWhenIdle,
+            ForwardsTokens = true,
+            LoggerFactory = new ClientLogs(log),
+        });
+    }
+
+    /// <param name="window">One of the <see cref="StreamWindows"/>.</param>
+    public EtcdClient CreateClient(int window) => new(Options with
+    {
+        WrapHandler = handler => new ResponseGate(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
+        Interceptors = [new LargeMessages()],
+    });
+
+    private static EtcdClientOptions ToOptions(UpstreamOptions options, IReadOnlyList<string> endpoints)
+    {
+        var settings = new ConnectionSettings
+        {
+            Endpoints = endpoints,
+            CaFile = options.CaFile,
+            CertFile = options.CertFile,
+            KeyFile = options.KeyFile,
+            SkipsVerification = options.SkipsVerification,
+            KeepAliveTime = options.PingInterval,
+            KeepAliveTimeout = options.PingTimeout,
+            MaxSendBytes = options.MaxSendBytes,
+            MaxReceiveBytes = options.MaxReceiveBytes,
+        };
+        try
+        {
+            EtcdClientOptions client = settings.ToOptions();
+            if (options.CertFile.Length > 0)
+            {
+                RefuseName(options.CertFile);
+            }
+
+            return client;
+        }
+        catch (Exception error) when (error is IOException or CryptographicException or UnauthorizedAccessException)
+        {
+            throw new CommandException(ExitCodes.Error, error.Message);
+        }
+    }
+
+    /// <summary>
+    /// Refuses a client certificate with a common name. The members would treat every client of the proxy as the user of that
+    /// name.
+    /// </summary>
+    private static void RefuseName(string file)
+    {
+        using X509Certificate2 certificate = X509CertificateLoader.LoadCertificateFromFile(file);
+        string name = certificate.SubjectName.EnumerateRelativeDistinguishedNames()
+            .FirstOrDefault(part => part.GetSingleElementType().Value == "2.5.4.3")?.GetSingleElementValue() ?? "";
+        if (name.Length > 0)
+        {
+            throw new CommandException(ExitCodes.Error, $"cert has non empty Common Name ({name}): {file}");
+        }
+    }
+}

@@ -1,0 +1,136 @@
+using Quorate.Diagnostics.Supervision;
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Queues;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+
+namespace Quorate.Replication.Context;
+
+/// <summary>
+/// What all parts of a running member share: its identity and settings, its view of the cluster, and the queues between its
+/// loops. It refers to none of those parts. Any thread may use it.
+/// </summary>
+internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalLineage lineage, MemberLog log)
+{
+    private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile CancellationTokenSource _nextLeader = new();
+
+    public ulong Id => id;
+
+    public MemberOptions Options => options;
+
+    public MemberLog Log => log;
+
+    public required IPeerTransport Transport { get; init; }
+
+    public DiskSpace Disk => options.Disk!;
+
+    public DateTimeOffset Started { get; } = options.Time.GetUtcNow();
+
+    /// <summary>Whether the member started from an existing log.</summary>
+    public required bool IsRestart { get; init; }
+
+    public MemberState State { get; } = new();
+
+    public DivergenceState Divergence { get; } = new();
+
+    public Findings Findings { get; } = new(log);
+
+    /// <inheritdoc cref="IMember.ObserveExpiries"/>
+    public Action<LeaseRevokeRequest, LeaseRevokeResponse>? LeaseExpired { get; set; }
+
+    public PeerReports PeerReports { get; } = new();
+
+    public SilenceClock Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
+    public SpareList Spares => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
+    public AutomaticChanges Changes => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
+    public MemberQueues Queues { get; } = new(options.HasThreads);
+
+    public MemberLifetime Lifetime { get; } = new(options.HasThreads, log, options.Supervisor);
+
+    public Supervisor Supervisor => options.Supervisor;
+
+    public Inbox Inbox => Queues.Inbox;
+
+    /// <inheritdoc cref="MemberLifetime.Ending"/>
+    public CancellationToken Ending => Lifetime.Ending;
+
+    public ClusterView Cluster => cluster.View;
+
+    public ulong ClusterId => Cluster.ClusterId;
+
+    public Lineage? Lineage => lineage.Current;
+
+    public string AdvertisedVersion => EtcdVersion.FullFor(options.CompatVersion);
+
+    /// <summary>The storage quota in bytes; 0 if there is none.</summary>
+    public long QuotaBytes => Quota.Of(options.QuotaBackendBytes) is var quota && quota == long.MaxValue ? 0 : quota;
+
+    /// <summary>0 if no leader is known.</summary>
+    public ulong LeaderId => State.Leader;
+
+    /// <summary>
+    /// Is cancelled when this member next learns of a leader, or takes over the leases. Read it before <see cref="LeaderId"/>.
+    /// </summary>
+    public CancellationToken NextLeader => _nextLeader.Token;
+
+    public bool IsLeader => State.Leads;
+
+    public bool IsLearner => Cluster.Members.TryGetValue(id, out ClusterMember? own) && own.IsLearner;
+
+    public ulong AppliedIndex => Queues.Waiters.Applied;
+
+    /// <summary>Completes when the member has published its name and client URLs.</summary>
+    public TaskCompletionSource Published { get; } =
+        new(options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None);
+
+    /// <summary>Completes when the member may serve clients.</summary>
+    public Task Ready => _ready.Task;
+
+    public bool IsReady => _ready.Task.IsCompletedSuccessfully;
+
+    /// <summary>Whether a peer has said that it runs etcd 3.4. In a new cluster, a member asks before it is ready.</summary>
+    public bool HasSeenPeerOf34 { get; set; }
+
+    /// <summary>
+    /// Callers must not continue on the threads of the loops. Without threads, they can only continue on the current one.
+    /// </summary>
+    public TaskCreationOptions ContinuationOptions =>
+        options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;
+
+    public bool IsConnected(ulong member) => member == id || Transport.ActiveSince(member) is not null;
+
+    public void SetReady() => _ready.TrySetResult();
+
+    /// <summary>Cancels <see cref="NextLeader"/>. Only the member loop may call it.</summary>
+    public void AnnounceLeader()
+    {
+        CancellationTokenSource waiting = _nextLeader;
+        _nextLeader = new CancellationTokenSource();
+        if (options.HasThreads)
+        {
+            _ = waiting.CancelAsync();
+        }
+        else
+        {
+            waiting.Cancel();
+        }
+    }
+
+    /// <summary>Runs a function on the member loop, which owns the core.</summary>
+    public async Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation)
+    {
+        var result = new TaskCompletionSource<T>(ContinuationOptions);
+        Inbox.Call(node => result.TrySetResult(function(node)));
+        using CancellationTokenRegistration canceled = cancellation.Register(() => result.TrySetCanceled(cancellation));
+        using CancellationTokenRegistration ended = Ending.Register(() => result.TrySetException(EtcdErrors.ServerStopped));
+        return await result.Task.ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,52 @@
+namespace Quorate.Replication.Context;
+
+/// <summary>
+/// State that the loops publish for other threads to read. Each field is written by one loop, unless its comment says otherwise.
+/// </summary>
+internal sealed class MemberState
+{
+    /// <summary>The number of committed entries that may keep waiting for the applier before requests are refused.</summary>
+    public const ulong MaxBacklog = 5000;
+
+    private ulong _leader;
+    private ulong _term;
+    private ulong _committed;
+    private ulong _appliedTerm;
+    private ulong _lastingBacklog;
+    private long _leaderSince;
+    private long _batchRoom = long.MaxValue;
+    private long _delayMs;
+    private bool _leads;
+    private bool _canReadLocally;
+
+    public ulong Leader { get => Volatile.Read(ref _leader); set => Volatile.Write(ref _leader, value); }
+
+    public ulong Term { get => Volatile.Read(ref _term); set => Volatile.Write(ref _term, value); }
+
+    public ulong Committed { get => Volatile.Read(ref _committed); set => Volatile.Write(ref _committed, value); }
+
+    public ulong AppliedTerm { get => Volatile.Read(ref _appliedTerm); set => Volatile.Write(ref _appliedTerm, value); }
+
+    /// <summary>
+    /// The number of committed entries that are not applied, if it has exceeded <see cref="MaxBacklog"/> for an election timeout;
+    /// otherwise 0.
+    /// </summary>
+    public ulong LastingBacklog { get => Volatile.Read(ref _lastingBacklog); set => Volatile.Write(ref _lastingBacklog, value); }
+
+    /// <summary>The bytes that may still be applied before the applier is close to waiting for the committer.</summary>
+    public long BatchRoom { get => Volatile.Read(ref _batchRoom); set => Volatile.Write(ref _batchRoom, value); }
+
+    /// <summary>Timestamp at which this member learned of the current leader.</summary>
+    public long LeaderSince { get => Volatile.Read(ref _leaderSince); set => Volatile.Write(ref _leaderSince, value); }
+
+    /// <summary>How late timers on the thread pool have recently fired. The checks of the peers write it.</summary>
+    public long SchedulingDelayMs { get => Volatile.Read(ref _delayMs); set => Volatile.Write(ref _delayMs, value); }
+
+    public bool Leads { get => Volatile.Read(ref _leads); set => Volatile.Write(ref _leads, value); }
+
+    /// <summary>
+    /// Whether the local state is always linearizable: this member leads, is the only one in the cluster, and has applied
+    /// everything that former members may have acknowledged. No write can then be acknowledged before it is applied here.
+    /// </summary>
+    public bool CanReadLocally { get => Volatile.Read(ref _canReadLocally); set => Volatile.Write(ref _canReadLocally, value); }
+}

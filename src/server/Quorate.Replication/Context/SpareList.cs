@@ -1,0 +1,127 @@
+using Quorate.Protocol.Verdicts;
+using Quorate.Server.Membership;
+
+namespace Quorate.Replication.Context;
+
+/// <summary>
+/// The spares that have lately offered themselves to this member, and the hosts that are to leave. Both are repeated by their
+/// callers, so nothing is stored, and nothing outlasts a reboot of all hosts. Thread-safe.
+/// </summary>
+internal sealed class SpareList(MemberContext local)
+{
+    private const int MaxEntries = 100;
+
+    /// <summary>How long an offer or a drain counts unless it is repeated: several times the pause between two offers.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
+
+    private static readonly TimeSpan s_memory = TimeSpan.FromHours(1);
+
+    private readonly List<(Spare Spare, long First, long Last)> _offers = [];
+    private readonly Dictionary<string, long> _drains = [];
+    private readonly Dictionary<string, long> _stalls = [];
+
+    /// <summary>The spares that are no members yet.</summary>
+    public Spare[] All => [.. WithLearners.Where(spare => MemberOf(spare) is null)];
+
+    /// <summary>
+    /// All spares, including those that have become learners. Until a learner has copied the data, the list of members lacks its
+    /// name and it makes no offers, so only its last offer identifies it.
+    /// </summary>
+    public Spare[] WithLearners
+    {
+        get
+        {
+            lock (_offers)
+            {
+                Prune();
+                return [.. _offers.Select(each => Annotate(each.Spare, Time.GetElapsedTime(each.Last)))];
+            }
+        }
+    }
+
+    private TimeProvider Time => local.Options.Time;
+
+    public ClusterMember? MemberOf(Spare spare) =>
+        local.Cluster.Members.Values.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
+
+    /// <summary>Records an offer. Returns for how long the spare has been waiting without an obstacle.</summary>
+    public TimeSpan Note(Spare spare)
+    {
+        lock (_offers)
+        {
+            Prune();
+
+            // A host that has restarted since its drain was not destroyed, so it may take a seat again. If "member drain" is
+            // still running, its next request records the drain anew.
+            if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
+            {
+                _drains.Remove(spare.Name);
+            }
+
+            long now = Time.GetTimestamp();
+            int index = _offers.FindIndex(each => each.Spare.PeerUrls.Equals(spare.PeerUrls));
+            if (index >= 0)
+            {
+                _offers[index] = (spare, spare.Obstacle.Length > 0 ? now : _offers[index].First, now);
+                return Time.GetElapsedTime(_offers[index].First);
+            }
+
+            if (_offers.Count < MaxEntries)
+            {
+                _offers.Add((spare, now, now));
+            }
+
+            return TimeSpan.Zero;
+        }
+    }
+
+    /// <summary>Returns a copy of an offer with what this member knows about its host.</summary>
+    /// <param name="age">The time since the offer.</param>
+    public Spare Annotate(Spare offered, TimeSpan age = default)
+    {
+        Spare spare = offered.Clone();
+        if (AgeOf(_drains, spare.Name) is { } drain && (!spare.HasUptimeMs || (drain - age).TotalMilliseconds <= spare.UptimeMs))
+        {
+            spare.Obstacle = Placement.Drained;
+        }
+
+        if (spare.Doubt.Length == 0 && AgeOf(_stalls, spare.PeerUrls[0]) is not null)
+        {
+            spare.Doubt = "it stalled during its last attempt to join";
+        }
+
+        return spare;
+    }
+
+    public void NoteDrain(string name) => Remember(_drains, name);
+
+    public void NoteStall(ClusterMember learner) => learner.PeerUrls.ToList().ForEach(url => Remember(_stalls, url));
+
+    /// <summary>Whether somebody still waits for the drain of a host.</summary>
+    public bool IsDraining(string name, TimeSpan? within = null) => AgeOf(_drains, name) < (within ?? Lifetime);
+
+    public bool WasDraining(string name) => AgeOf(_drains, name) is not null;
+
+    private TimeSpan? AgeOf(Dictionary<string, long> times, string key)
+    {
+        lock (_offers)
+        {
+            return times.TryGetValue(key, out long at) && Time.GetElapsedTime(at) is var age && age < s_memory ? age : null;
+        }
+    }
+
+    private void Remember(Dictionary<string, long> times, string key)
+    {
+        lock (_offers)
+        {
+            times[key] = Time.GetTimestamp();
+            if (times.Count > MaxEntries)
+            {
+                times.Remove(times.MinBy(each => each.Value).Key);
+            }
+        }
+    }
+
+    private void Prune() => _offers.RemoveAll(each =>
+        MemberOf(each.Spare) is { } member ? !member.IsLearner : Time.GetElapsedTime(each.Last) > Lifetime);
+}

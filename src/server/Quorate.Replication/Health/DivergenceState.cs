@@ -1,0 +1,39 @@
+using Quorate.Protocol;
+
+namespace Quorate.Replication.Health;
+
+/// <summary>What a member has found out by comparing its keys with those of its peers. Any thread may read it.</summary>
+internal sealed class DivergenceState
+{
+    private readonly CancellationTokenSource _found = new();
+    private volatile string? _reason;
+    private volatile IReadOnlyList<string> _warnings = [];
+
+    /// <summary>Why the member serves no clients, and what to do; null unless it differs from a majority.</summary>
+    public string? Reason => _reason;
+
+    /// <summary>Is cancelled when the member stops serving clients, after <see cref="Reason"/> is set.</summary>
+    public CancellationToken Found => _found.Token;
+
+    /// <summary>One sentence for each peer whose keys differ, while this member keeps serving.</summary>
+    public IReadOnlyList<string> Warnings { get => _warnings; set => _warnings = value; }
+
+    /// <summary>What clients are told once <see cref="Reason"/> is set.</summary>
+    public EtcdException Error => new(EtcdErrors.MemberDiverged.Code, $"{EtcdErrors.MemberDiverged.Message}: {_reason}");
+
+    public void StopServing(string reason)
+    {
+        _reason = reason;
+        _warnings = [];
+        _found.Cancel();
+    }
+
+    /// <summary>Refuses a call if the member differs from a majority. The error's code lets clients try another member.</summary>
+    public void ThrowIfFound()
+    {
+        if (_reason is not null)
+        {
+            throw Error;
+        }
+    }
+}

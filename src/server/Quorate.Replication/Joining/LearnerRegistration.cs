@@ -1,0 +1,353 @@
+using Quorate.Fairness;
+using Quorate.Replication.Context;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Obtains a member id for a process that has no data, by adding it to the cluster as a learner. Each step is derived from the
+/// cluster's current member list, so a crash between any two steps is harmless.
+/// </summary>
+/// <remarks>
+/// <para>
+/// A process without data must never take an id whose votes or acknowledgements the cluster may have counted. It has forgotten
+/// them, so it could vote twice in a term, or help to elect a leader that lacks an acknowledged write. It therefore takes only
+/// the id of a learner that has never published its name. No quorum counts a learner, and <see cref="JoinCompletion"/> asks for
+/// the promotion only after the name is published. Any other id at this member's peer URL is removed, and a new one is added. The
+/// one exception is the second voter of a cluster of two; see <see cref="TryCompletePairAsync"/>.
+/// </para>
+/// <para>
+/// An outdated member list could show an id as unused, so a majority of the voters must confirm what the list says about it. And
+/// an id is taken or removed only if the cluster's calls for it arrive at this process, so that a misconfigured clone cannot
+/// evict a healthy member.
+/// </para>
+/// </remarks>
+internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions options, IJoinNetwork network,
+    EmptyDirectory directory, MemberLog log)
+{
+    private const string WaitsForCall = "waiting for the cluster to reach this member at its peer URL";
+    private const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";
+
+    private static readonly Version s_oldest = new(3, 4);
+
+    /// <summary>
+    /// If the disk seems too small for the cluster's database, the member waits this long for free space, and then tries to join
+    /// anyway.
+    /// </summary>
+    private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
+
+    private readonly Preflight _preflight = new(settings, options, network);
+    private readonly LearnerClaim _claim = new(options);
+    private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
+
+    /// <summary>
+    /// Whether this process has removed its own former id. Another member with the same name is then no obstacle to joining
+    /// again: the cluster already listed both, so an operator must have agreed to that.
+    /// </summary>
+    private bool _mayShareName;
+    private long? _doubtedSince;
+
+    /// <summary>The id of a learner that is listed as not started, but has run at this URL before; 0 for none.</summary>
+    public ulong SpentId { get; init; }
+
+    /// <inheritdoc cref="Candidacy.IdleAsync"/>
+    public Task IdleAsync(CancellationToken cancellation) => _candidacy?.IdleAsync(cancellation) ?? Task.CompletedTask;
+
+    /// <summary>Takes one step. Returns the options for the first start if that is the next step; otherwise null.</summary>
+    /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
+    public async Task<MemberOptions?> StepAsync(ClusterFinder finder, List<MemberListing> answers, CancellationToken cancellation)
+    {
+        if (await TryCompletePairAsync(finder, answers, cancellation).ConfigureAwait(false) is { } start)
+        {
+            return start;
+        }
+
+        MemberListing listing = await finder.ListAsync(answers, cancellation).ConfigureAwait(false);
+        if (await TryWithdrawAsync(finder, listing, cancellation).ConfigureAwait(false))
+        {
+            return null;
+        }
+
+        ClusterMember? own = listing.Members.FirstOrDefault(HasOwnUrl);
+        if (_candidacy is null || own is not null)
+        {
+            CheckName(listing, own);
+        }
+
+        bool isUnused = own is { IsLearner: true, IsStarted: false } && own.Id != SpentId;
+        try
+        {
+            start = await CheckAsync(finder, listing, own, cancellation).ConfigureAwait(false);
+        }
+        catch (WaitException failed) when (own is null && _candidacy is not null)
+        {
+            await _candidacy.ReportAsync(failed, listing, answers, cancellation).ConfigureAwait(false);
+            throw;
+        }
+
+        (string, object?) cluster = ("cluster-id", listing.ClusterId.ToString("x"));
+        if (own is null)
+        {
+            _claim.Record();
+            if (_candidacy is not null
+                && await _candidacy.OfferAsync(finder, listing, answers, 0, cancellation).ConfigureAwait(false))
+            {
+                log.Info("the leader has added this spare as a learner", cluster, ("peer-urls", options.PeerUrls));
+                return null;
+            }
+
+            CheckName(listing, own);
+            CheckTurn(listing);
+            await ClusterFinder.ChangeAsync(network.AddLearnerAsync(listing.Endpoint, options.PeerUrls, cancellation),
+                "waiting for the cluster to add this member").ConfigureAwait(false);
+            log.Info("added this member to the cluster as a learner", cluster, ("peer-urls", options.PeerUrls));
+            return null;
+        }
+
+        if (!isUnused)
+        {
+            _mayShareName = true;
+            _candidacy?.KeepSize(listing);
+            await ClusterFinder.ChangeAsync(network.RemoveAsync(listing.Endpoint, own.Id, cancellation),
+                "waiting for the cluster to remove the former id of this member").ConfigureAwait(false);
+            log.Warn("removed the former id of this member, because its data directory is empty", cluster,
+                ("former-member-id", own.HexId), ("data-dir", options.DataDirectory));
+            return null;
+        }
+
+        if (_candidacy is not null)
+        {
+            SpareCopy.In(options).Begin(own.Id);
+        }
+
+        log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
+            ("compat-version", start.CompatVersion.ToString(2)));
+        return start;
+    }
+
+    /// <summary>Throws if this member must not take its next step. Returns the options for a first start.</summary>
+    private async Task<MemberOptions> CheckAsync(ClusterFinder finder, MemberListing listing, ClusterMember? own,
+        CancellationToken cancellation)
+    {
+        if (own is null && _claim.IsPausing)
+        {
+            throw new WaitException(WaitsForCall,
+                $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
+        }
+
+        if (_candidacy is null)
+        {
+            CheckTurn(listing);
+        }
+
+        List<(ClusterMember Voter, RemoteCluster Answer)> voters =
+            await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
+        if (options.FencesSiblings)
+        {
+            new SiblingDirectories(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
+        }
+
+        if (own is null)
+        {
+            CheckFitness([.. voters.Select(each => each.Answer)]);
+            ulong[] running = [.. voters.SelectMany(each => each.Answer.Report?.Contacts ?? [])
+                .Where(contact => contact.IsConnected).Select(contact => contact.MemberId)];
+            if (listing.Members.Except(voters.Select(each => each.Voter))
+                .FirstOrDefault(member => !member.IsLearner && running.Contains(member.Id)) is { } missed)
+            {
+                _candidacy?.Capacity = _candidacy.Capacity with { Doubt = $"it cannot reach {missed.Label}" };
+            }
+
+            _candidacy?.MayIdle = voters.Count(each => each.Answer.Report is { KnowsHandovers: true })
+                == listing.Members.Count(member => !member.IsLearner);
+        }
+
+        return await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
+    }
+
+    private void CheckFitness(RemoteCluster[] voters)
+    {
+        var capacity = HostCapacity.Of(Quota.Of(options.QuotaBackendBytes), FindFreeSpace(),
+            new HeapPlan(options.HeapLimit, options.MemoryBytes).DataLimit, voters.Select(voter => voter.Report));
+        _candidacy?.Capacity = capacity;
+        if (capacity.Obstacle.Length > 0)
+        {
+            throw WaitException.ForOperator("this member would stop the writes of its cluster", capacity.Obstacle, remedy: null);
+        }
+
+        if (_candidacy is null && capacity.Doubt.Length > 0
+            && options.Time.GetElapsedTime(_doubtedSince ??= options.Time.GetTimestamp()) < s_doubtTime)
+        {
+            throw new WaitException("waiting for disk space", capacity.Doubt, "free some space; after a minute, it tries anyway");
+        }
+    }
+
+    private long FindFreeSpace()
+    {
+        try
+        {
+            return options.Files.FreeSpace(options.DataDirectory);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            return long.MaxValue;
+        }
+    }
+
+    /// <summary>
+    /// Takes the id of the second voter that an operator has added to a cluster of one with <c>member add</c>. Returns null in
+    /// any other situation. Such a cluster has no quorum until the new voter runs, so it could not add a learner. The id is safe
+    /// to take even if an earlier process has voted with it: a majority of two voters is both of them, so the other one remembers
+    /// every election and every committed entry.
+    /// </summary>
+    private async Task<MemberOptions?> TryCompletePairAsync(ClusterFinder finder, List<MemberListing> answers,
+        CancellationToken cancellation)
+    {
+        MemberListing listing = answers[0];
+        if (settings.StaysLearner || answers.Exists(each => each.MemberId != listing.MemberId)
+            || listing.Members is not [{ IsLearner: false }, { IsLearner: false }]
+            || listing.Members.FirstOrDefault(HasOwnUrl) is not { IsStarted: false } own || own.Id == SpentId)
+        {
+            return null;
+        }
+
+        CheckName(listing, own);
+        List<(ClusterMember Voter, RemoteCluster Answer)> other = await finder.ConfirmAsync(
+            listing with { Members = [.. listing.Members.Where(each => each.Id != own.Id)] }, each => each.Id != own.Id,
+            cancellation).ConfigureAwait(false);
+        MemberOptions start = await PrepareAsync(finder, listing, other, cancellation).ConfigureAwait(false);
+        log.Info("joining the cluster as the second voter, which an operator has added", ("local-member-id", own.HexId));
+        return start;
+    }
+
+    private async Task<bool> TryWithdrawAsync(ClusterFinder finder, MemberListing listing, CancellationToken cancellation)
+    {
+        if (_claim.FindIn(listing) is not { } learner)
+        {
+            return false;
+        }
+
+        bool isReached = (network.CalledIds.Contains(learner.Id) && learner.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
+            || (await finder.AskPeerAsync(learner, cancellation).ConfigureAwait(false))?.ClusterId == listing.ClusterId;
+        directory.Check();
+        if (!_claim.GivesUp(learner, isReached))
+        {
+            return false;
+        }
+
+        await finder.ConfirmAsync(listing, each => each.Id == learner.Id, cancellation).ConfigureAwait(false);
+        await ClusterFinder.ChangeAsync(network.RemoveAsync(listing.Endpoint, learner.Id, cancellation),
+            "waiting for the cluster to remove the unreachable learner of this member").ConfigureAwait(false);
+        log.Warn("withdrew the learner of this member, because the cluster does not reach it", ("peer-urls", learner.PeerUrls),
+            ("remedy", Remedy));
+        return true;
+    }
+
+    /// <summary>
+    /// Makes the checks that precede any change of the membership, and returns the options for a first start. The data directory
+    /// is checked last, because data may appear in it while the other checks wait for the network.
+    /// </summary>
+    private async Task<MemberOptions> PrepareAsync(ClusterFinder finder, MemberListing listing,
+        List<(ClusterMember Voter, RemoteCluster Answer)> voters, CancellationToken cancellation)
+    {
+        RemoteCluster[] answers = [.. voters.Select(each => each.Answer)];
+        if (_preflight.FindProblem([listing.Endpoint], answers) is { } problem)
+        {
+            throw problem;
+        }
+
+        Version version = await ChooseVersionAsync(finder, voters[0].Voter, cancellation).ConfigureAwait(false);
+        if (listing.Members.FirstOrDefault(HasOwnUrl) is { } own)
+        {
+            await CheckAddressAsync(finder, own, cancellation).ConfigureAwait(false);
+        }
+
+        directory.Check();
+        return options with
+        {
+            CompatVersion = version,
+            JoinsExisting = true,
+            Enrolled = new RemoteCluster(listing.ClusterId, listing.Members)
+            {
+                Lineage = answers.Select(answer => answer.Lineage).FirstOrDefault(lineage => lineage is not null),
+                Quota = answers.Min(answer => answer.Quota),
+            },
+        };
+    }
+
+    private bool HasOwnUrl(ClusterMember member) => member.PeerUrls.Intersect(options.PeerUrls).Any();
+
+    /// <summary>
+    /// Throws if the cluster has a member that matches this one only in part: it has the same name at other peer URLs, or one of
+    /// its peer URLs with another name or further URLs. That may be a mistake in the flags, so only an operator may replace such
+    /// a member.
+    /// </summary>
+    private void CheckName(MemberListing listing, ClusterMember? own)
+    {
+        const string Clash = "the cluster has another member with this name or peer URL";
+        string urls = string.Join(',', options.PeerUrls);
+        if (own is null)
+        {
+            if (!_mayShareName && listing.Members.FirstOrDefault(member => member.Name == options.Name) is { } namesake)
+            {
+                throw WaitException.ForOperator(Clash, $"{namesake.Label} has the name of this member, which is at {urls}",
+                    $"change --name; or to replace that member, run `etcdctl member replace {options.Name} --peer-urls={urls}`");
+            }
+        }
+        else if ((own.IsStarted && own.Name != options.Name) || !own.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
+        {
+            throw WaitException.ForOperator(Clash,
+                $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",
+                $"if it is gone, run `etcdctl member remove {own.HexId}`; otherwise change --initial-advertise-peer-urls");
+        }
+    }
+
+    /// <summary>Members that join at once take turns, because a cluster has room for only few learners.</summary>
+    private void CheckTurn(MemberListing listing)
+    {
+        ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];
+        if (learners.Length >= Math.Max(options.MaxLearners, 1))
+        {
+            throw new WaitException("waiting to join, because the cluster has reached its learner limit",
+                string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
+                $"if this persists, promote it, run `etcdctl member remove {learners[0].HexId}`, or raise --max-learners on all "
+                + "members");
+        }
+    }
+
+    /// <summary>
+    /// Checks that this process really is the one at the peer URLs of a listed member: no running member answers there, and the
+    /// cluster's calls for that id arrive here. The first test alone is not enough. A clone with the same flags that cannot reach
+    /// the healthy original would pass it, and would then remove the original from the cluster.
+    /// </summary>
+    private async Task CheckAddressAsync(ClusterFinder finder, ClusterMember own, CancellationToken cancellation)
+    {
+        if (await finder.AskPeerAsync(own, cancellation).ConfigureAwait(false) is not null)
+        {
+            throw new WaitException("waiting, because another running member responds at the peer URL of this member",
+                $"{own.Label} responds", "stop that member, or give this one another --name and --initial-advertise-peer-urls");
+        }
+
+        if (!network.CalledIds.Contains(own.Id))
+        {
+            throw new WaitException(WaitsForCall, $"no call for {own.Label} arrives here",
+                own.IsStarted ? Remedy : $"{Remedy}; if the URL is wrong, also run `etcdctl member remove {own.HexId}`");
+        }
+    }
+
+    private async Task<Version> ChooseVersionAsync(ClusterFinder finder, ClusterMember voter, CancellationToken cancellation)
+    {
+        Version cluster = await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false)
+            ?? throw new WaitException("waiting for the version of the cluster", $"{voter.Label} does not report it");
+        if (cluster < s_oldest || cluster > options.CompatVersion)
+        {
+            throw new BootstrapException("incompatible with current running cluster")
+            {
+                Advice = cluster < s_oldest ? $"upgrade the cluster from {cluster} to etcd 3.4" : EtcdVersion.RemedyFor(cluster),
+            };
+        }
+
+        return settings.FollowsClusterVersion ? cluster : options.CompatVersion;
+    }
+}

@@ -1,0 +1,67 @@
+using Quorate.Replication.Membership;
+
+namespace Quorate.Replication.Lifecycle;
+
+/// <summary>
+/// How the cluster on another host is related to this member's cluster. There are three signs of a relation:
+/// <see cref="SharesAncestry"/>, <see cref="SharesJoin"/> and <see cref="SharesHost"/>. A sign is null if one of the hosts does
+/// not report enough to decide it. A cluster is called rebuilt if a restore or a forced recovery has made it.
+/// </summary>
+internal readonly record struct ClusterRelation(HostState Own, HostState Other)
+{
+    /// <summary>Whether both hosts belong to one and the same cluster.</summary>
+    /// <remarks>
+    /// Equal ids and matching lineages are not enough in two cases. A freshly restored cluster of one has an incomplete lineage,
+    /// which matches that of an earlier restore of the same snapshot. And clusters of one that were started with etcd's default
+    /// flags have the same ids and perhaps no lineage, so only their client URLs tell them apart.
+    /// </remarks>
+    public bool IsSameCluster => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage)
+        && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
+        && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id
+            && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
+
+    /// <summary>Whether one cluster was made from the other's data, or both from the data of the same cluster.</summary>
+    public bool? SharesAncestry => (Other.IsRebuilt ? Other : Own).Lineage switch
+    {
+        _ when RecordsDescent || Reversed.RecordsDescent => true,
+        { Origin: LineageOrigin.Restored, Ancestors: [] } => null,
+        _ => (Own.Lineage?.Ancestors ?? []).Intersect(Other.Lineage?.Ancestors ?? []).Any(),
+    };
+
+    public bool? SharesJoin => (Own.JoinChecksum, Other.JoinChecksum) is ({ } own, { } other) ? own == other : null;
+
+    public bool SharesHost => Own.Lists(Other) || Other.Lists(Own);
+
+    /// <summary>
+    /// Whether one of the clusters is rebuilt and the two are probably related. Shared ancestry proves that. Otherwise two signs
+    /// must be present or unknown, because unrelated clusters may reuse an address or a --join list.
+    /// </summary>
+    public bool IsRelative => (Own.IsRebuilt || Other.IsRebuilt)
+        && (SharesAncestry == true || new[] { SharesAncestry, SharesJoin, SharesHost }.Count(sign => sign != false) >= 2);
+
+    /// <summary>
+    /// Whether the other cluster was made from this one. If the recorded ancestors do not decide that, a related cluster counts
+    /// as the descendant if only it is rebuilt, or if it runs on a host that this cluster lists while it does not list this host.
+    /// </summary>
+    public bool IsDescendant => RecordsDescent != Reversed.RecordsDescent ? RecordsDescent
+        : IsRelative && Other.IsRebuilt && (!Own.IsRebuilt || (Own.Lists(Other) && !Other.Lists(Own)));
+
+    /// <summary>Whether the other cluster is a forced recovery of this one.</summary>
+    public bool IsRecovery => IsDescendant && ContinuesLog;
+
+    /// <summary>
+    /// Whether the other cluster was recovered from a copy of a member that this cluster lists at different peer URLs. An
+    /// operator is then probably only rehearsing a recovery.
+    /// </summary>
+    public bool IsRehearsal => IsRecovery && Own.Members
+        .Join(Other.Members, own => own.Id, copy => copy.Id, (own, copy) => own.PeerUrls.Intersect(copy.PeerUrls).Any())
+        .Contains(false);
+
+    public ClusterRelation Reversed => new(Other, Own);
+
+    private bool ContinuesLog => Own.ClusterId == Other.ClusterId && Other.Lineage?.Replaces(Own.Lineage) == true
+        && !Own.Lineage!.Ancestors.Contains(Other.Lineage.Run);
+
+    private bool RecordsDescent => ContinuesLog
+        || Own.Members.Select(member => member.Id).Concat(Own.Removed).Intersect(Other.Lineage?.Ancestors ?? []).Any();
+}

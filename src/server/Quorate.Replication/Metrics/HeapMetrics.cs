@@ -1,0 +1,21 @@
+using System.Text.Json;
+using Quorate.Fairness;
+using Quorate.Server.Operations.Metrics;
+
+namespace Quorate.Replication.Metrics;
+
+/// <summary>The metrics of a member's <see cref="HeapPlan"/>.</summary>
+internal static class HeapMetrics
+{
+    public static void Register(MetricRegistry registry, HeapPlan heap)
+    {
+        registry.Gauge("quorate_memory_heap_limit_bytes", "The size of the heap that this member plans with.", () => heap.Heap);
+        registry.Gauges("quorate_memory_used_bytes", "Memory that each part of this member holds, as it counts it.", ["part"],
+            () => Enum.GetValues<HeapPart>().Select(part =>
+                (new[] { JsonNamingPolicy.SnakeCaseLower.ConvertName(part.ToString()) }, (double)heap.SizeOf(part))));
+        registry.Gauge("quorate_memory_data_limit_bytes", "Memory that keys, leases and users may take on the smallest voter.",
+            () => heap.ClusterLimit);
+        registry.Gauge("quorate_memory_headroom_bytes", "What is left of that memory. Writes are refused at 0.",
+            () => Math.Max(0, heap.ClusterLimit - heap.DataBytes));
+    }
+}

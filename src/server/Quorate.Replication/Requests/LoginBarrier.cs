@@ -1,0 +1,19 @@
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Requests;
+
+/// <summary>
+/// A client may present a token before this member has applied the login that created it. The index in a token is that of the
+/// entry before its login (spec 03 §6.4), so a member that has applied this index may still not know it.
+/// </summary>
+internal static class LoginBarrier
+{
+    /// <summary>Whether a token is unknown here, and may come from a login that this member has not applied yet.</summary>
+    public static bool MayLackLogin(this IMember member, string? token) =>
+        token is not null && member.Auth.IndexOfToken(token) is > 0 and ulong index && index >= member.AppliedIndex
+        && member.Auth.UserOfToken(token) is null;
+
+    /// <summary>Completes when this member knows the token, if any member has issued it.</summary>
+    public static ValueTask CatchUpWithLoginAsync(this IMember member, string? token, CancellationToken cancellation) =>
+        member.MayLackLogin(token) ? member.ReadBarrierAsync(cancellation) : ValueTask.CompletedTask;
+}

@@ -1,0 +1,77 @@
+using Quorate.Mvcc.Backing;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Replication.Starting;
+
+/// <summary>The state with which the loops begin, read from the disk or created by the first start.</summary>
+internal sealed record BootstrapResult
+{
+    public required ulong Id { get; init; }
+
+    public required Backend Backend { get; init; }
+
+    public required ClusterStore Cluster { get; init; }
+
+    public required WriteAheadLog Wal { get; init; }
+
+    public required SnapshotFiles Snapshots { get; init; }
+
+    public required LocalLineage Lineage { get; init; }
+
+    public required HardState HardState { get; init; }
+
+    public required RaftLog Entries { get; init; }
+
+    /// <summary>The configuration at the index <see cref="Applied"/>.</summary>
+    public required ConfState Configuration { get; init; }
+
+    /// <summary>The last index whose effects are in the database and in <see cref="Configuration"/>.</summary>
+    public ulong Applied { get; init; }
+
+    public ulong AppliedTerm { get; init; }
+
+    public ulong SnapshotIndex { get; init; }
+
+    /// <summary>
+    /// The size in bytes of the entries between <see cref="SnapshotIndex"/> and <see cref="Applied"/>. They count towards the
+    /// next snapshot.
+    /// </summary>
+    public long AppliedBytes { get; init; }
+
+    /// <summary>Members that peers have reported to a joining member, which has no log yet.</summary>
+    public IReadOnlyList<ClusterMember> Remotes { get; init; } = [];
+
+    /// <summary>Whether a log existed before this start.</summary>
+    public bool IsRestart { get; init; }
+
+    public IReadOnlyList<string> StoredPeerUrls => Cluster.View.Members.GetValueOrDefault(Id)?.PeerUrls ?? [];
+
+    /// <summary>
+    /// Writes the initial entries of a new cluster, one for each member, and returns the state with them. Entries that an
+    /// interrupted first start has already written are checked and kept.
+    /// </summary>
+    public BootstrapResult Forming(IReadOnlyList<ClusterMember> members)
+    {
+        (HardState state, Entry[] entries) = FirstEntries.Of(members);
+        int known = (int)Entries.LastIndex;
+        bool IsOther(int index) => !Entries[(ulong)index + 1].Data.Span.SequenceEqual(entries[index].Data.Span);
+        if (known > entries.Length || Enumerable.Range(0, known).Any(IsOther))
+        {
+            throw new BootstrapException("the log has other first entries");
+        }
+
+        Wal.Append(state, entries[known..]);
+        Wal.Sync();
+        return this with { HardState = state, Entries = new RaftLog(0, 0, entries), IsRestart = false };
+    }
+
+    public BootstrapResult Joining(RemoteCluster remote)
+    {
+        Cluster.SetReported(remote.Members, Id);
+        return this with { Remotes = [.. remote.Members.Where(member => member.Id != Id)], IsRestart = false };
+    }
+}

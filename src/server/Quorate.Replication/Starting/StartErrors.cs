@@ -1,0 +1,127 @@
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Starting;
+
+/// <summary>The errors of members that must not run with their flags or their data directory, each with its remedy.</summary>
+internal static class StartErrors
+{
+    public const string OutdatedData = "the data directory belongs to a former id of this member";
+
+    public const string SecondCluster = "this member has bootstrapped a second cluster with the id of its original cluster";
+
+    /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
+    public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
+        new($"member {id:x} has already been bootstrapped")
+        {
+            HasRunBefore = true,
+            Advice = $"member {options.Name} has run before, but {options.DataDirectory} lacks its log, so it has forgotten its "
+                + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise "
+                + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",
+        };
+
+    /// <summary>The member was just restored, but a peer knows that a member with its id has run.</summary>
+    public static BootstrapException RestoredBesideOldMember(ulong id, MemberOptions options, string url) =>
+        new($"member {id:x} has already been bootstrapped")
+        {
+            Advice = $"{options.DataDirectory} was just restored, but the member at {url} has run with {options.Name} before. If "
+                + "that member has missed the restore, stop it, restore it too, and start this one again. If it belongs to the "
+                + $"cluster that you want, {Replace(id, options)}",
+        };
+
+    /// <summary>The member would bootstrap an empty cluster, although a peer has restored or recovered data.</summary>
+    public static BootstrapException EmptyBesideData(MemberOptions options, string url, RemoteCluster other) =>
+        new($"lineage mismatch: {options.DataDirectory} is empty, but the member at {url} has data of lineage {other.Lineage}")
+        {
+            IsSecondCluster = true,
+            Advice = "an empty member would bootstrap a second cluster instead of copying that data. "
+                + (other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any())
+                    && other.ClusterId == MemberIds.OfCluster(other.Members.Select(member => member.Id))
+                    ? $"Move {options.DataDirectory} away, restore the same snapshot on this host, and start this member again"
+                    : $"Unless it was added already, run `{Add(options)}`. Start it with the settings that `member add` prints")
+                + $". If you do want an empty cluster, stop that member, and move {options.DataDirectory} away",
+        };
+
+    /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
+    /// <param name="url">The peer URL of the member of the older cluster.</param>
+    public static string DescribeSecondFounding(ulong id, MemberOptions options, string url) =>
+        $"the member at {url} knows {options.Name} as a member that has run before, so {options.DataDirectory} was lost or "
+        + $"replaced. To return to that cluster, at its endpoints {Replace(id, options)}. To keep the new cluster instead, stop "
+        + "the other members, and start this one once with --force-new-cluster";
+
+    public static string DescribeLostEntries(ulong id, MemberOptions options) =>
+        $"{options.DataDirectory} lacks entries that {options.Name} has acknowledged, so its vote could lose writes. Put its "
+        + $"newest directory back, or {Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`. "
+        + "If this is the only copy left, start it once with --force-new-cluster";
+
+    public static BootstrapException TwoClusters(MemberOptions options, string own, string endpoint, string other) =>
+        new($"there are two clusters: {options.DataDirectory} belongs to {own}, and {endpoint} of --join to {other}")
+        {
+            Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
+                + "cluster, move their data directories away, and start all members again. To keep the other cluster's data, "
+                + $"{Rejoin(options)}. Delete no directory until you have checked your keys. Only if the clusters are "
+                + "meant to be separate, and share no clients, correct --join",
+        };
+
+    public static string ReplaceDiverged(string name) =>
+        $"Stop it, keep a copy of its data directory, and replace it with `etcdctl member replace {name}`";
+
+    public static BootstrapException Superseded(ulong id, ClusterMember successor, MemberOptions options) => new(OutdatedData)
+    {
+        Advice = $"{options.DataDirectory} belongs to the removed id {id:x}, and the cluster now expects {successor.Label}, as "
+            + $"after a start without this disk. Put the data of that member back, or {Rejoin(options)}",
+    };
+
+    /// <summary>The steps that give a removed member a new id.</summary>
+    public static string Rejoin(MemberOptions options)
+    {
+        string log = string.IsNullOrEmpty(options.WalDirectory) ? "" : $" and {options.WalDirectory}";
+        return options.UsesJoin
+            ? $"move {options.DataDirectory}{log} away, and start this member again: with --join, an empty member adds itself"
+            : $"run `{Add(options)}`, move {options.DataDirectory}{log} away, and start this member with the settings that "
+                + "`member add` prints";
+    }
+
+    /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
+    public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)
+    {
+        IReadOnlyList<string> urls = [.. options.InitialCluster.Where(member => member.Name == options.Name)
+            .SelectMany(member => member.PeerUrls)];
+        if (running.FirstOrDefault(member => member.PeerUrls.Intersect(urls).Any()) is not { } own)
+        {
+            string unstarted = string.Concat(running.Where(member => !member.IsStarted).Select(member =>
+                $". If member {member.HexId} at {string.Join(',', member.PeerUrls)}, which never started, was meant to be "
+                + "this one, use its URL, or remove it first"));
+            return $"the cluster has no member at {string.Join(',', urls)}: run `{Add(options)}`, and start this member with the "
+                + $"settings that it prints{unstarted}";
+        }
+
+        if (own.HasPublished)
+        {
+            return AlreadyStarted(own.Id, options).Advice!;
+        }
+
+        // Names only have to be distinct: members are matched by their URLs.
+        string NameOf(ClusterMember member) =>
+            member.IsStarted && member.Name != options.Name && running.Count(other => other.Name == member.Name) == 1
+                ? member.Name
+                : member.HexId;
+
+        var complete = new InitialCluster(
+            [.. running.Select(member => (member == own ? options.Name : NameOf(member), member.PeerUrls))]);
+        return "--initial-cluster must list exactly the members of the running cluster: start this member with "
+            + $"`--initial-cluster={complete}`";
+    }
+
+    private static string Replace(ulong id, MemberOptions options) =>
+        $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
+
+    private static string Add(MemberOptions options) =>
+        $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";
+
+    /// <summary>Advice for the operator if the database or the log is lost and cannot be replaced automatically.</summary>
+    public static string RemedyForLostData(MemberOptions options) => "remedy: while a majority of the cluster runs, "
+        + (options.UsesJoin ? Rejoin(options) : "remove this member (etcdctl member remove), delete its data directory, "
+            + "add it again (etcdctl member add) and start it with --initial-cluster-state=existing")
+        + "; without a majority, run etcdutl recover on the data directories, or restore a snapshot (etcdutl snapshot restore)";
+}

@@ -1,0 +1,129 @@
+using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep.Leadership;
+
+/// <summary>
+/// Logs which members are at fault while there is no leader, and what to do. The member keeps waiting in any case: an operator
+/// may be replacing its peers one by one, at the same addresses, by members of its own cluster.
+/// </summary>
+internal sealed class LeaderlessAdvice(MemberContext local)
+{
+    private const string Renumbering = "after a change of one address, run `etcdctl member update`; after a change of all, see "
+        + "\"Change addresses\" in docs/operations/members.md";
+
+    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
+
+    private readonly MemberOptions _options = local.Options;
+    private readonly MemberLog _log = local.Log;
+    private (long Since, bool IsLong) _quiet = (local.Options.Time.GetTimestamp(), local.Options.UsesJoin);
+
+    public void WarnIfMoved()
+    {
+        if (local.IsRestart && !_options.UsesJoin && DescribeMove() is { } move
+            && (local.Cluster.Members.Count > 1 || !_options.PeerUrls.AreOnLoopback()))
+        {
+            _log.Warn("this member advertises other peer URLs than its cluster has stored", _log.Local, ("error", move),
+                ("remedy", $"if it has moved, run `etcdctl member update {local.Id:x} "
+                    + $"--peer-urls={string.Join(',', _options.PeerUrls)}`"));
+        }
+    }
+
+    /// <summary>
+    /// An ordinary election takes up to two election timeouts, and needs no explanation. A member with --join first finds out
+    /// whether its cluster lives on elsewhere, because the advice to recover would then split it.
+    /// </summary>
+    public bool IsDue()
+    {
+        _quiet = local.LeaderId == 0 ? _quiet : (_options.Time.GetTimestamp(), _options.UsesJoin);
+        return !local.Lifetime.IsRemoved && _options.Time.GetElapsedTime(_quiet.Since)
+            >= (_quiet.IsLong ? s_interval : 2 * _options.ElectionTimeout);
+    }
+
+    public void LogIfDue(ClusterView view, PeerAnswer[] answers)
+    {
+        ClusterMember[] voters = view.Voters;
+        PeerAnswer[] missing = [.. answers.Where(each => !each.IsOurs && !each.Member.IsLearner)];
+        if (!IsDue() || missing.Length == 0 || voters.Length - missing.Length >= Majority.Of(voters.Length))
+        {
+            return;
+        }
+
+        _quiet = (_options.Time.GetTimestamp(), IsLong: true);
+        ClusterMember[] others = [.. voters.Where(each => each.Id != local.Id)];
+        if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
+        {
+            // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
+            // may hold the only copy of this lineage.
+            _log.Warn("established TCP streaming connection with remote peer, but it refuses this member's history",
+                _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
+        }
+
+        if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Cluster is not null) is { } foreign)
+        {
+            _log.Error("this member belongs to a different cluster than its peers; waiting for members of its own",
+                _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)));
+            return;
+        }
+
+        string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Member, each.Cluster)));
+        _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
+            ("error", faults), ("remedy", Remedy(others)));
+    }
+
+    private string DescribeForeign(string url, RemoteCluster foreign)
+    {
+        if (foreign.ClusterId == local.ClusterId)
+        {
+            return $"history mismatch: {url} has lineage {foreign.Lineage}, this member {local.Lineage}; {Lineage.Advice}";
+        }
+
+        string remedy = local.IsRestart
+            ? "start it with the data directory that belongs to these members. If you want their data and not this "
+                + "member's, move this directory away, and add the member again"
+            : "to join them, register this member there by 'etcdctl member add', and start it with an empty data directory, with "
+                + "the --initial-cluster that this prints and --initial-cluster-state=existing";
+        return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}; {remedy}";
+    }
+
+    private string DescribeMissing(ClusterMember peer, RemoteCluster? answer)
+    {
+        if (answer is not null)
+        {
+            return $"{peer.Label}: another cluster responds there";
+        }
+
+        string state = peer.HasPublished ? "does not respond" : "has never started";
+        return local.Transport.LastFailureOf(peer.PeerUrls) is { } failure
+            ? $"{peer.Label} {state} ({failure})"
+            : $"{peer.Label} {state}";
+    }
+
+    private string Remedy(ClusterMember[] others)
+    {
+        if (DescribeMove() is { } move)
+        {
+            return $"{move}: {Renumbering}";
+        }
+
+        if (others is [{ IsStarted: false }])
+        {
+            return "start that member at this URL. If the URL is wrong, stop this member and start it once with "
+                + "--force-new-cluster: that takes the other one out again, and loses nothing";
+        }
+
+        return others.Any(other => other.HasPublished)
+            ? "start these members, and check the network between them. If they are gone for good, see `etcdutl recover --help`"
+            : "start these members, and check their URLs in --initial-cluster and the network between them";
+    }
+
+    private string? DescribeMove() =>
+        local.Cluster.Members.TryGetValue(local.Id, out ClusterMember? own) && !own.PeerUrls.Intersect(_options.PeerUrls).Any()
+            ? $"the cluster knows this member at {string.Join(',', own.PeerUrls)}, but --initial-advertise-peer-urls is "
+                + string.Join(',', _options.PeerUrls)
+            : null;
+}

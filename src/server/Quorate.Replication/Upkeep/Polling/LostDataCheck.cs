@@ -1,0 +1,217 @@
+using Quorate.Protocol.Verdicts;
+using Quorate.Raft;
+using Quorate.Replication.Applying;
+using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep.Polling;
+
+/// <summary>
+/// Stops a member that has lost its data and was started under its old id. Such a member has forgotten its votes and the writes
+/// that it has acknowledged, but it looks like a new one to itself, and its peers may have been silent at its start. So a member
+/// that could be in this state holds back the messages of a peer until that peer has said that it has never seen it run.
+/// Thread-safe.
+/// </summary>
+internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, Applier applier)
+{
+    private const int MaxHeld = 64;
+
+    private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(10);
+
+    private readonly bool _startedWithoutLeader = start.Entries.LastTerm <= 1;
+    private readonly bool _foundedAlone = start.Cluster.View.ClusterId == MemberIds.OfCluster([start.Id]);
+    private readonly bool _isRestored = start.SnapshotIndex > 0;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly Lock _gate = new();
+
+    /// <summary>The peers that are being asked, with their messages.</summary>
+    private readonly Dictionary<ulong, List<Message>> _held = [];
+
+    /// <summary>When each peer last said that it has never seen this member run. It may learn better, so that expires.</summary>
+    private readonly Dictionary<ulong, long> _cleared = [];
+
+    private long _lastLogged = local.Options.Time.GetTimestamp();
+
+    /// <summary>
+    /// Whether this member has never followed a leader or led. The first entries of a cluster have term 1, those of leaders
+    /// higher terms. A newcomer does not publish itself, so a peer that has seen it do that has seen a former holder of its id.
+    /// </summary>
+    public bool IsNewcomer => _startedWithoutLeader && local.State.AppliedTerm <= 1;
+
+    /// <summary>
+    /// Whether this member has founded its cluster alone, and never had a peer. It needed nobody to start, so it can find out
+    /// only later that an older cluster with the same id counts on it. After a restart, its view may be old until it is ready.
+    /// </summary>
+    private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 }
+        && (local.IsReady || _startedWithoutLeader) && local.Lineage is { Origin: LineageOrigin.Founded };
+
+    /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
+    public bool TryHold(Message message)
+    {
+        if (!(IsNewcomer || IsSoleFounder))
+        {
+            return false;
+        }
+
+        if (IsNewcomer && IsFromNewcomer(message))
+        {
+            lock (_gate)
+            {
+                _cleared[message.From] = _time.GetTimestamp();
+            }
+        }
+
+        return Ask(message.From, UrlsOf(message.From), message);
+    }
+
+    /// <summary>Handles a request with this member's cluster id from a server that is not one of its peers.</summary>
+    public void CheckUnknownPeer(ulong id, IReadOnlyList<string> urls)
+    {
+        if (IsSoleFounder)
+        {
+            Ask(id, urls, message: null);
+        }
+    }
+
+    /// <summary>
+    /// Stops a member that has bootstrapped beside a restored peer, which was silent at that time. That loses nothing as long as
+    /// no key was written.
+    /// </summary>
+    public void YieldToRestore(PeerAnswer[] answers)
+    {
+        if (local.Lineage is { Origin: LineageOrigin.Founded } && applier.ReplicatedState.Keyspace.Revision == 1
+            && Array.Find(answers, each => each is { Member.HasPublished: false, Cluster.Lineage.Origin: LineageOrigin.Restored }
+                && each.Cluster.ForbidsBootstrap(local.ClusterId, local.Options.PeerUrls)) is { } peer)
+        {
+            local.Lifetime.Fail("identity", StartErrors.EmptyBesideData(local.Options, peer.Member.PeerUrls[0], peer.Cluster!));
+        }
+    }
+
+    /// <summary>
+    /// Whether a message shows that its sender has no more of the log than a newcomer, so that there is nothing to ask. Thus
+    /// members can found a cluster even if only one of them can open a connection to the other.
+    /// </summary>
+    private static bool IsFromNewcomer(Message message) => message.Type switch
+    {
+        MessageType.PreVote or MessageType.Vote => message.LogTerm <= 1,
+        MessageType.PreVoteResp or MessageType.VoteResp => !message.Reject,
+        _ => false,
+    };
+
+    /// <summary>If the transport does not tell where a sender is, another member of --initial-cluster answers for it.</summary>
+    private IReadOnlyList<string> UrlsOf(ulong peer) =>
+        local.Cluster.Members.GetValueOrDefault(peer)?.PeerUrls ?? local.Transport.UrlsOf(peer)
+        ?? [.. local.Options.InitialCluster.Where(each => each.Name != local.Options.Name).SelectMany(each => each.PeerUrls)];
+
+    /// <summary>Asks a peer, unless that is under way. Returns false if it has answered a moment ago.</summary>
+    private bool Ask(ulong peer, IReadOnlyList<string> urls, Message? message)
+    {
+        bool isFirst;
+        lock (_gate)
+        {
+            if (_cleared.TryGetValue(peer, out long since) && _time.GetElapsedTime(since) < local.Options.ElectionTimeout)
+            {
+                return false;
+            }
+
+            isFirst = _held.TryAdd(peer, []);
+            if (message is not null && _held[peer].Count < MaxHeld)
+            {
+                _held[peer].Add(message);
+            }
+        }
+
+        if (isFirst)
+        {
+            local.Supervisor.Observe("admission", AskAsync(peer, urls));
+        }
+
+        return true;
+    }
+
+    private async Task AskAsync(ulong peer, IReadOnlyList<string> urls)
+    {
+        bool isCleared = false;
+        List<Message>? held;
+        try
+        {
+            RemoteCluster? answer = await local.Transport.AskAsync(urls, local.Ending).ConfigureAwait(false);
+            if (answer?.ClusterId != local.ClusterId)
+            {
+                LogSilence(peer, urls);
+            }
+            else if (IsSoleFounder)
+            {
+                await JudgeFoundingAsync(answer, string.Join(',', urls)).ConfigureAwait(false);
+            }
+            else if (answer.IsOf(local.ClusterId, local.Lineage))
+            {
+                isCleared = !(answer.HasSeenStart(local.Id) && IsNewcomer);
+                if (!isCleared)
+                {
+                    local.Lifetime.Fail("identity", _isRestored
+                        ? StartErrors.RestoredBesideOldMember(local.Id, local.Options, string.Join(',', urls))
+                        : StartErrors.AlreadyStarted(local.Id, local.Options));
+                }
+            }
+        }
+        finally
+        {
+            lock (_gate)
+            {
+                _held.Remove(peer, out held);
+                if (isCleared)
+                {
+                    _cleared[peer] = _time.GetTimestamp();
+                }
+            }
+        }
+
+        if (isCleared)
+        {
+            held!.ForEach(message => local.Inbox.Receive(message));
+        }
+    }
+
+    private void LogSilence(ulong peer, IReadOnlyList<string> urls)
+    {
+        if (IsNewcomer && _time.GetElapsedTime(Volatile.Read(ref _lastLogged)) >= s_logInterval)
+        {
+            Volatile.Write(ref _lastLogged, _time.GetTimestamp());
+            local.Log.Warn("this new member drops the messages of a peer until it can reach that peer", local.Log.Local,
+                ("remote-peer-id", peer.ToString("x")), ("remote-peer-urls", urls),
+                ("error", local.Transport.LastFailureOf(urls)),
+                ("remedy", "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
+        }
+    }
+
+    /// <summary>
+    /// Stops a sole founder that an older cluster counts on. The founding may have been intended, and the caller a forgotten
+    /// member. So a founder that has been written to stops only if that cluster has a quorum without it.
+    /// </summary>
+    private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
+    {
+        if (answer.HasSeenStart(local.Id)
+            && (applier.ReplicatedState.Keyspace.Revision == 1 || await IsAliveAsync(answer).ConfigureAwait(false))
+            && IsSoleFounder)
+        {
+            string advice = StartErrors.DescribeSecondFounding(local.Id, local.Options, url);
+            local.Lifetime.Fail("identity",
+                new BootstrapException(StartErrors.SecondCluster) { Advice = advice, IsSecondCluster = true });
+        }
+
+        // The caller tries again many times a second.
+        await _time.PauseAsync(local.Options.ElectionTimeout, local.Ending).ConfigureAwait(false);
+    }
+
+    private async Task<bool> IsAliveAsync(RemoteCluster older)
+    {
+        ClusterMember[] voters = [.. older.Members.Where(each => !each.IsLearner)];
+        PeerAnswer[] answers = await local.AskOthersAsync(voters, local.Ending).ConfigureAwait(false);
+        return answers.Count(each => each.Cluster?.IsOf(older.ClusterId, older.Lineage) == true) >= Majority.Of(voters.Length);
+    }
+}

@@ -1,0 +1,136 @@
+using Quorate.Diagnostics.Supervision;
+using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Upkeep.Leadership;
+using Quorate.Replication.Upkeep.Versions;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep.Polling;
+
+/// <summary>
+/// The one task that polls the peers. It keeps their responses in <see cref="PeerReports"/>, and gives each round to the checks
+/// that need it. Among them are broken links and differing settings, which go unnoticed until the leader changes: followers do
+/// not need each other, and only the leader compacts.
+/// </summary>
+/// <param name="learn">Stores the lineage of the cluster, if the log has not brought it.</param>
+internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Action<Lineage> learn)
+{
+    private const int TicksPerRound = 2;
+    private const int FailuresToReport = 4;
+
+    private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(1);
+
+    private readonly SlowLinkCheck _links = new(local);
+    private readonly LeaderlessAdvice _advice = new(local);
+
+    /// <summary>The peers whose last calls have failed, and how often since they last connected or disconnected.</summary>
+    private Dictionary<ulong, Silence> _silent = [];
+
+    public PatchReleaseCheck Patches { get; } = new(local);
+
+    public async Task RunAsync()
+    {
+        _advice.WarnIfMoved();
+        ClusterView? checkedView = null;
+        for (long tick = 0; ; tick++)
+        {
+            long start = local.Options.Time.GetTimestamp();
+            TimeSpan pause = local.Options.Time.Coalesce(s_tick);
+            await local.Options.Time.PauseAsync(pause, local.Ending).ConfigureAwait(false);
+            _links.NoteSchedulingDelay(local.Options.Time.GetElapsedTime(start) - pause);
+            if (_advice.IsDue() || (local.IsReady && (tick % TicksPerRound == 0 || _silent.Count > 0 || local.PeerReports.HasFault
+                || _links.HasSuspect || !ReferenceEquals(checkedView, local.Cluster)
+                || !local.Cluster.Members.Keys.All(local.IsConnected))))
+            {
+                checkedView = local.Cluster;
+                await Task.WhenAll(CheckAsync(checkedView), Patches.CheckIfDueAsync(checkedView)).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private async Task CheckAsync(ClusterView view)
+    {
+        PeerAnswer[] all = await local.AskOthersAsync(view.Sorted.Where(each => each.HasPublished || !each.IsLearner),
+            local.Ending).ConfigureAwait(false);
+        _advice.LogIfDue(view, all);
+        if (local.IsReady)
+        {
+            PeerAnswer[] answers = [.. all.Where(each => each.Member.HasPublished)];
+            lostData.YieldToRestore(all);
+            LearnLineage(view, all);
+            ReportOtherClusters(all);
+            ReportSilent(answers);
+            ReportSettings(answers);
+            _links.Report(answers);
+            local.PeerReports.Update(local, answers);
+        }
+    }
+
+    private void LearnLineage(ClusterView view, PeerAnswer[] answers)
+    {
+        if (local.Lineage is { IsComplete: true } || local.LeaderId == 0)
+        {
+            return;
+        }
+
+        // A member that is down, or runs another program, may have a lineage in its directory.
+        Lineage common = answers.Select(each => each.Cluster?.Lineage).Append(local.Lineage).OfType<Lineage>()
+            .MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
+        bool allAgree = view.Members.Count - 1
+            == answers.Count(each => each.Cluster is { StatusOfAsker: not null } told && told.IsOf(local.ClusterId, common));
+        PeerAnswer? leader = Array.Find(answers, each => each.IsOurs && each.Member.Id == local.LeaderId);
+        if ((allAgree ? common : leader?.Cluster!.Lineage) is { } found)
+        {
+            learn(found);
+        }
+    }
+
+    /// <summary>Such a peer looks dead, but may have the only copy of the data that the operator wants.</summary>
+    private void ReportOtherClusters(PeerAnswer[] answers) => local.Findings.Report("lineages",
+        answers.Where(each => each is { IsOurs: false, Cluster: not null }).Select(each => new Concern(ConcernKind.OtherCluster,
+            each.Member.Id, $"The server at {string.Join(',', each.Member.PeerUrls)} has "
+                + (each.Cluster!.ClusterId == local.ClusterId
+                    ? $"lineage {each.Cluster.Lineage}, and this cluster {local.Lineage}"
+                    : $"the data of cluster {each.Cluster.ClusterId:x}")
+                + ". It may hold the only copy of that data. Decide which data you want before you change any member: see "
+                + "docs/operations/runbooks/lineage-mismatch.md")),
+        concern => local.Cluster.Members.ContainsKey(concern.MemberId) && !local.IsConnected(concern.MemberId));
+
+    private void ReportSilent(PeerAnswer[] answers)
+    {
+        ClusterMember[] failed = [.. answers.Where(each => !each.IsOurs).Select(each => each.Member)];
+        Dictionary<ulong, Silence> silent = _silent = failed.ToDictionary(peer => peer.Id, peer =>
+            _silent.TryGetValue(peer.Id, out Silence? before) && before.IsConnected == local.IsConnected(peer.Id)
+                ? before with { Failures = before.Failures + 1 }
+                : new Silence(local.IsConnected(peer.Id), 1));
+        local.Findings.Report("peers", failed.Where(peer => silent[peer.Id].Failures >= FailuresToReport).Select(peer =>
+            new Concern(ConcernKind.PeerUnreachable, peer.Id, $"{local.Options.Name} cannot call {peer.Label} "
+                + $"({local.Transport.LastFailureOf(peer.PeerUrls) ?? "no response"}). If that member is running, check the "
+                + "firewall, DNS and the peer certificates")),
+            concern => silent[concern.MemberId].IsConnected == local.IsConnected(concern.MemberId));
+    }
+
+    /// <summary>All members use the same words, so the verdict shows each difference once.</summary>
+    private void ReportSettings(PeerAnswer[] answers)
+    {
+        SharedSettings own = local.Options.SharedSettings;
+        List<Concern> found = [];
+        foreach (string flag in own.Names)
+        {
+            PeerAnswer[] told = [.. answers.Where(each => each.IsOurs && each.Cluster!.Settings[flag] is not null)];
+            if (told.Any(each => each.Cluster!.Settings[flag] != own[flag]))
+            {
+                IEnumerable<string> values = told.Select(each => $"{each.Member.Name}: {each.Cluster!.Settings[flag]}")
+                    .Append($"{local.Options.Name}: {own[flag]}").Order(StringComparer.Ordinal);
+                found.Add(new Concern(ConcernKind.SettingsDiffer, 0, $"--{flag} differs ({string.Join(", ", values)}), so its "
+                    + "effect depends on which member leads or is called. Restart the members one by one with the same value"));
+            }
+        }
+
+        local.Findings.Report("settings", found);
+    }
+
+    private sealed record Silence(bool IsConnected, long Failures);
+}

@@ -1,0 +1,230 @@
+using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep.Polling;
+
+/// <summary>
+/// Finds out whether this member was removed from the cluster, and then ends it. A removed member keeps running for a while:
+/// until the remaining members know that the removal is committed, they count it as a voter; and if another one crashes, they may
+/// need its vote to elect a leader. So it answers them until a majority knows.
+/// </summary>
+internal sealed class RemovalCheck(MemberContext local)
+{
+    private const string Reason = "the member has been permanently removed from the cluster";
+
+    private static readonly TimeSpan s_earlyRetryInterval = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
+
+    /// <summary>
+    /// Members that are down for longer, for example for a repair, may never return, and the operator may be waiting for this
+    /// member to end. Ending loses nothing: if it is started again from its data directory, it waits and votes again.
+    /// </summary>
+    private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
+
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberLog _log = local.Log;
+    private int _isChecking;
+
+    /// <summary>The members after the removal, as the others report them. This member's own log may end earlier.</summary>
+    private IReadOnlyList<ClusterMember> _newest = [];
+
+    /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
+    public bool WasRemoved { get; private set; }
+
+    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
+    public bool IsReplaced { get; private set; }
+
+    /// <summary>
+    /// Whether this member has --voters, and has left its seat to a successor. Its data is needless then: a majority of the
+    /// remaining voters has applied the removal, and so has every entry that this member has helped to commit.
+    /// </summary>
+    public bool HasHandedOver { get; private set; }
+
+    /// <summary>
+    /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
+    /// one, many times a second, so reports during a check and shortly after it are ignored.
+    /// </summary>
+    public async Task EndIfConfirmedAsync()
+    {
+        // During a forced recovery, the former peers are connected until their removals are applied.
+        bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
+        if (local.Lifetime.IsRemoved || isRecovering || Interlocked.Exchange(ref _isChecking, 1) != 0)
+        {
+            return;
+        }
+
+        try
+        {
+            bool isConfirmed = await IsConfirmedAsync(local.Ending).ConfigureAwait(false);
+            await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
+        }
+        finally
+        {
+            Volatile.Write(ref _isChecking, 0);
+        }
+    }
+
+    /// <summary>
+    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which
+    /// may not even know that yet. It then ends as a removed member does, not as a failed one.
+    /// </summary>
+    public async Task CheckAfterFileErrorAsync()
+    {
+        if (!WasRemoved && (local.Lifetime.IsRemoved || await IsConfirmedAsync(CancellationToken.None).ConfigureAwait(false)))
+        {
+            WasRemoved = true;
+            _log.Warn("server error", ("error", Reason));
+        }
+    }
+
+    /// <inheritdoc cref="EndAsync"/>
+    public void BeginEnd(TimeSpan linger, IReadOnlyList<ClusterMember>? remaining = null) =>
+        local.Supervisor.Require("removal", EndAsync(linger, remaining));
+
+    /// <summary>Ends the removed member when the remaining members no longer need it.</summary>
+    /// <param name="linger">How long it answers its peers in any case.</param>
+    /// <param name="remaining">The members of the cluster, if they are known better than from the local log.</param>
+    private async Task EndAsync(TimeSpan linger, IReadOnlyList<ClusterMember>? remaining = null)
+    {
+        if (!local.Lifetime.TrySetRemoved())
+        {
+            return;
+        }
+
+        try
+        {
+            // Ask at once: the others may have been stopped by the time that the lingering ends.
+            Task lingering = _time.PauseAsync(linger, local.Ending);
+            bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
+            await lingering.ConfigureAwait(false);
+            if (_newest.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any()) is { } successor
+                && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
+            {
+                // The cluster still counts on this host, so the exit must not look like a success.
+                local.Lifetime.Fail("identity", StartErrors.Superseded(local.Id, successor, local.Options));
+                return;
+            }
+
+            WasRemoved = true;
+            HasHandedOver = isKnown && !IsReplaced && local.Options.CanBeSpare
+                && (SeatHandover.HasSuccessor(local.Cluster.Sorted, local.Id) || SeatHandover.HasSuccessor(_newest, local.Id));
+            if (HasHandedOver)
+            {
+                local.Lifetime.BeginEnd(Reason);
+                return;
+            }
+
+            string keepOut = local.Options.UsesJoin ? ". To keep it out, disable its service before you delete its data" : "";
+            string goal = !local.Options.CanBeSpare ? "to let it in again"
+                : "if it was away, a spare has taken its place. To make this host a spare";
+            _log.Warn("server error", ("error", Reason), ("remedy", $"{goal}, {StartErrors.Rejoin(local.Options)}{keepOut}"));
+            _log.Warn(GetDataDirectoryAdvice(isKnown));
+            local.Lifetime.BeginEnd(Reason);
+        }
+        catch (OperationCanceledException)
+        {
+            // The member stops anyway.
+        }
+        catch (Exception error)
+        {
+            // It has stopped serving, and nothing else would end it.
+            local.Lifetime.Fail("removal", error);
+        }
+    }
+
+    private string GetDataDirectoryAdvice(bool isKnown)
+    {
+        if (IsReplaced)
+        {
+            // Only a forced recovery says so, and the operator may have given that up.
+            return "a peer was recovered by force without this member: keep the data-dir of this member "
+                + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again";
+        }
+
+        return isKnown
+            ? "data-dir used by this member must be removed"
+            : "the remaining members do not respond: keep the data-dir of this member until they have a leader; "
+                + "if they elect none, start it again";
+    }
+
+    /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
+    private async Task<bool> IsConfirmedAsync(CancellationToken cancellation)
+    {
+        PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
+        IsReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
+
+        // etcd's members do not say whether they have removed a member or never heard of it.
+        return IsReplaced
+            || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker is null or MembershipStatus.Removed);
+    }
+
+    /// <summary>
+    /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
+    /// </summary>
+    /// <param name="lingering">Until it completes, the news may still be on its way, so waiting needs no warning.</param>
+    private async Task<bool> WaitUntilKnownAsync(Task lingering, IReadOnlyList<ClusterMember> remaining)
+    {
+        long start = _time.GetTimestamp(), lastLogged = 0;
+        CancellationToken cancellation = local.Ending;
+        while (!IsReplaced)
+        {
+            // Learners are asked too: they may have been promoted, and be the only members left.
+            PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);
+            PeerAnswer[] voters = [.. answers.Where(each => !each.Member.IsLearner)];
+            RemoteCluster? newest = answers.Where(Omits).Select(each => each.Cluster).MaxBy(each => each!.AppliedIndex ?? 0);
+            _newest = newest?.Members ?? [];
+            bool knowsAll = newest is null
+                || newest.Members.All(each => each.IsLearner || voters.Any(voter => voter.Member.Id == each.Id));
+            if (knowsAll && (voters.HasMajority(Omits) || voters.Length == 0))
+            {
+                return true;
+            }
+
+            // The members may have changed in other ways that this member has not received.
+            remaining = newest?.Members ?? remaining;
+
+            if (_time.GetElapsedTime(start) >= s_limit)
+            {
+                return false;
+            }
+
+            if (!lingering.IsCompleted)
+            {
+                await _time.PauseAsync(s_earlyRetryInterval, cancellation).ConfigureAwait(false);
+                continue;
+            }
+
+            if (lastLogged == 0 || _time.GetElapsedTime(lastLogged) >= s_logInterval)
+            {
+                lastLogged = _time.GetTimestamp();
+                IEnumerable<string> missed = voters.Where(each => !Omits(each)).Select(each => each.Member)
+                    .Select(voter => $"{voter.HexId} ({string.Join(',', voter.PeerUrls)})");
+                _log.Warn("this member was removed, and continues until a majority of the remaining members knows that: "
+                    + "they may need its vote", _log.Local, _log.Cluster, ("waits-for", string.Join(' ', missed)),
+                    ("remedy", "start these members; keep the data directory of this one until it has ended by itself"));
+            }
+
+            await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+        }
+
+        return true;
+    }
+
+    private bool Omits(PeerAnswer answer) => answer.IsOurs && answer.Cluster!.Members.All(each => each.Id != local.Id);
+
+    /// <summary>
+    /// Whether a peer was recovered without this member. One that has never started must have its id there: an abandoned recovery
+    /// may run at an address that this cluster has given to a new member. Once that member has started, this cluster cannot tell
+    /// the case from a wanted recovery of a removed member's directory. It stops, because only that can be undone.
+    /// </summary>
+    private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
+        answer is { StatusOfAsker: MembershipStatus.Removed, Lineage: { } lineage } && answer.ClusterId == local.ClusterId
+        && lineage != local.Lineage && lineage.Replaces(local.Lineage)
+        && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
+}

@@ -1,0 +1,37 @@
+using Quorate.Replication.Context;
+
+namespace Quorate.Replication.Upkeep.Stalls;
+
+/// <summary>
+/// Measures how long work has waited at one position. It counts ticks of the member loop, which are not repeated if they are
+/// missed, so the time in which the process is paused or gets no CPU does not count. Any thread may read it.
+/// </summary>
+/// <param name="position">Changes whenever work is finished. It must be thread-safe, and must not block.</param>
+internal sealed class StallTimer(MemberContext local, Func<long> position)
+{
+    private readonly Lock _gate = new();
+    private long _position;
+    private long _ticks;
+    private long _began = local.Options.Time.GetTimestamp();
+
+    public void Tick(bool hasWork)
+    {
+        lock (_gate)
+        {
+            long now = position();
+            _ticks = hasWork && now == _position ? _ticks + 1 : 0;
+            _position = now;
+            _began = _ticks == 0 ? local.Options.Time.GetTimestamp() : _began;
+        }
+    }
+
+    /// <summary>Returns the time since the last progress if the ticks have reached a limit; otherwise null.</summary>
+    public TimeSpan? Beyond(TimeSpan limit)
+    {
+        lock (_gate)
+        {
+            return _ticks * local.Options.HeartbeatInterval >= limit && position() == _position
+                ? local.Options.Time.GetElapsedTime(_began) : null;
+        }
+    }
+}

@@ -1,0 +1,81 @@
+using Grpc.Core;
+using Quorate.Http.Callers;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Storage.Files;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>
+/// Ends a call that could otherwise last forever, such as a watch, when its client should move to another member: this one has
+/// diverged, has a full disk, has lost its leader, or is stopping. The handler sees only that the call's token is cancelled, and
+/// the client gets the reason with the code UNAVAILABLE.
+/// </summary>
+internal sealed class LongLivedCall : IDisposable
+{
+    private readonly ServiceContext _services;
+    private readonly ClientCall _call;
+    private readonly CancellationToken _diverged;
+    private readonly CancellationToken _diskFull;
+    private readonly CancellationToken _stopping;
+    private readonly LeaderLossNotifier.Subscription _leader;
+    private readonly CancellationTokenSource _ended;
+
+    private LongLivedCall(RpcMethod method, ServiceContext services, ClientCall call)
+    {
+        (_services, _call) = (services, call);
+        _diverged = method.Inspects ? default : services.Member.Divergence.Found;
+
+        // A member that waits for disk space applies nothing, so its watches get no events and must end. It can still forward
+        // lease renewals to the leader, so only reading calls are ended.
+        if (method is { Effect: RpcEffect.Read, Inspects: false } && services.Member.Options.Disk is { } disk)
+        {
+            _diskFull = disk.Wait.Began;
+        }
+
+        // Use the connection's own stop signal if there is one. It fires only after GOAWAY was sent, so the client does not retry
+        // the call on the same connection.
+        bool followsConnection = call is GrpcCall { Stream: Http2Stream } && !services.Stopping.IsCancellationRequested;
+        _stopping = followsConnection ? call.Stopping : services.Stopping;
+
+        // Only streams end when the leader is lost. As in etcd, a call that waits for a lock keeps its place in the queue.
+        _leader = method.IsLasting && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
+        _ended = CancellationTokenSource.CreateLinkedTokenSource(
+            call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost);
+        call.TokenOverride = _ended.Token;
+        Count(1);
+    }
+
+    /// <summary>Returns null for a method whose calls end by themselves.</summary>
+    public static LongLivedCall? Begin(RpcMethod method, ServiceContext services, ServerCallContext call) =>
+        method.IsEndless && call is ClientCall client ? new LongLivedCall(method, services, client) : null;
+
+    /// <summary>Returns why the member has ended the call; null if it has not.</summary>
+    /// <param name="error">What the handler has thrown, if anything.</param>
+    public EtcdException? Explain(Exception? error) => error switch
+    {
+        EtcdException { Code: not StatusCode.Cancelled } => null,
+        _ when _diverged.IsCancellationRequested => _services.Member.Divergence.Error,
+        _ when _diskFull.IsCancellationRequested => SpaceWait.StreamError,
+        _ when _leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
+        _ when _stopping.IsCancellationRequested => EtcdErrors.ServerStopped,
+        _ => null,
+    };
+
+    public void Dispose()
+    {
+        // Restore the call's own token. If the handler has succeeded, its response must still be sent, even if the reason to end
+        // the call has arisen since.
+        _call.TokenOverride = default;
+        _ended.Dispose();
+        _leader.Dispose();
+        Count(-1);
+    }
+
+    /// <summary>
+    /// Updates the number of endless calls that a stopping server waits for. gRPC calls are left out here, because
+    /// <c>MemberCallObserver</c> counts them until their status has been sent.
+    /// </summary>
+    private void Count(int change) => _services.CountEndless(_call is GrpcCall ? 0 : change);
+}

@@ -1,0 +1,233 @@
+using System.Net;
+using System.Net.Sockets;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Logging;
+using Quorate.Transport.NameResolution;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Server.Hosting.Network;
+
+/// <summary>
+/// Chooses the URLs that the flags of a member with --join leave out. etcd's default, localhost, is of no use to other hosts.
+/// </summary>
+internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
+{
+    private const int ClientPort = 2379;
+    private const int PeerPort = 2380;
+    private const int TriesPerLine = 15;
+
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromSeconds(1);
+
+    private readonly string[] _hostsToJoin = [.. options.UrlsToJoin.Where(url => !url.IsUnix).Select(url => url.Host)];
+    private readonly List<(IPEndPoint Listener, string Name)> _names = [];
+
+    /// <summary>Called when the choice begins to wait for DNS or a route.</summary>
+    public Action? Waiting { get; init; }
+
+    /// <summary>Returns the addresses of a host; none if it is unknown.</summary>
+    public Func<string, CancellationToken, Task<IPAddress[]>> Resolve { get; init; } = FindAddressesAsync;
+
+    /// <summary>Returns the options with URLs to listen on and to announce, for peers and for clients.</summary>
+    public async Task<(EtcdOptions Options, ChosenHosts Chosen)> ApplyAsync(CancellationToken cancellation)
+    {
+        SecurityFlags security = options.Security;
+
+        // A member must not offer the data of a cluster that has TLS without it.
+        bool clientsUseTls = security.CertFile.Value.Length > 0 || security.AutoTls.Value
+            || options.UrlsToJoin.Any(url => url.IsTls);
+        bool peersUseTls = security.PeerCertFile.Value.Length > 0 || security.PeerAutoTls.Value;
+        List<(Flag, string)> changes = [];
+        IPAddress? address = null;
+        await ChooseAsync(options.Member.ListenPeerUrls, options.Clustering.AdvertisePeerUrls, peersUseTls, PeerPort,
+            security.PeerCertFile.Value).ConfigureAwait(false);
+        bool isLoopback = await HasLoopbackAsync(_names.Select(each => each.Name), cancellation).ConfigureAwait(false);
+        await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort,
+            security.CertFile.Value).ConfigureAwait(false);
+        return (options.With(changes), new ChosenHosts(address, _names) { PeerNameIsLoopbackHere = isLoopback });
+
+        async Task ChooseAsync(Flag<IReadOnlyList<EtcdUrl>> listen, Flag<IReadOnlyList<EtcdUrl>> advertise, bool usesTls,
+            int port, string certFile)
+        {
+            if (advertise.IsSet)
+            {
+                if (!listen.IsSet)
+                {
+                    changes.Add((listen, string.Join(',', advertise.Value.Select(ListenUrlOf).Distinct())));
+                }
+
+                return;
+            }
+
+            if (!listen.IsSet || listen.Value.Any(IsEverywhere))
+            {
+                address ??= await FindHostAsync(cancellation).ConfigureAwait(false);
+            }
+
+            string scheme = usesTls ? "https" : "http";
+            IReadOnlyList<EtcdUrl> given = listen.IsSet ? listen.Value : [EtcdUrl.Parse($"{scheme}://0.0.0.0:{port}")];
+            List<string> announced = [];
+            foreach (EtcdUrl url in given)
+            {
+                announced.Add(await AnnounceAsync(url, address, certFile, port == PeerPort, cancellation).ConfigureAwait(false));
+            }
+
+            changes.Add((advertise, string.Join(',', announced.Distinct())));
+            if (!listen.IsSet)
+            {
+                IEnumerable<IPAddress> local =
+                    port == ClientPort ? await FindLoopbacksAsync(address!, cancellation).ConfigureAwait(false) : [];
+                IEnumerable<string> urls = local.Prepend(address!).Select(each => $"{scheme}://{new IPEndPoint(each, port)}");
+                changes.Add((listen, string.Join(',', urls)));
+            }
+        }
+    }
+
+    /// <summary>Returns the URL under which others can use a listener.</summary>
+    private async Task<string> AnnounceAsync(EtcdUrl listener, IPAddress? chosen, string certFile, bool isForPeers,
+        CancellationToken cancellation)
+    {
+        if (listener.IsUnix || !IPAddress.TryParse(listener.Host, out IPAddress? address))
+        {
+            return listener.Text;
+        }
+
+        var place = new IPEndPoint(IsEverywhere(listener) ? chosen! : address, listener.Port);
+
+        // With port 0, the URL is completed later by its text. A missing file is reported when the port is bound.
+        if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile)
+            && await FindNameAsync(place, certFile, isForPeers, cancellation).ConfigureAwait(false) is { } name)
+        {
+            _names.Add((place, name));
+            return $"{listener.Scheme}://{name}:{listener.Port}";
+        }
+
+        return IsEverywhere(listener) ? $"{listener.Scheme}://{place}" : listener.Text;
+    }
+
+    /// <summary>Returns the name to announce for a listener; null if its certificate covers the address, or none fits.</summary>
+    private async Task<string?> FindNameAsync(IPEndPoint place, string certFile, bool isForPeers, CancellationToken cancellation)
+    {
+        for (int tries = 0; ; tries++)
+        {
+            var certificate = CertificateNames.Of(PemFile.Certificates(certFile, PemFile.Read(certFile))[0]);
+            if (certificate.Match(place.Address.ToString()))
+            {
+                return null;
+            }
+
+            (IPEndPoint? before, string? last) = ChosenHosts.Read(options.Record).Names
+                .Where(each => each.Listener.Port == place.Port && certificate.Match(each.Name))
+                .OrderByDescending(each => each.Listener.Equals(place)).FirstOrDefault();
+            string? name = await CertifiedHost.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
+                host => Resolve(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false);
+            if ((name ?? last) is null)
+            {
+                // It is no error: clients may expect another name, such as that of a load balancer.
+                log.Warn("the certificate covers neither the announced address nor a name that resolves to this host",
+                    ("cert-file", certFile), ("address", place.ToString()), ("names", certificate.Names));
+            }
+
+            if (name is not null || last is null || !isForPeers || place.Equals(before))
+            {
+                return name ?? last;
+            }
+
+            // At a new address, this may be a copy of a running member. With the same peer URL, it would not be noticed.
+            await PauseAsync(tries, "waiting for the name of this member to resolve to its new address", cancellation,
+                ("cause", $"{last} does not resolve to {place.Address} alone, and {certFile} does not cover that address"),
+                ("remedy", "update DNS or the certificate, or set --initial-advertise-peer-urls")).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Returns the loopback addresses at which programs on this host look for the member: the default of etcdctl, and that of
+    /// the host's own name, if it is announced or in --join. Those that another server uses are left out.
+    /// </summary>
+    private async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(IPAddress chosen, CancellationToken cancellation)
+    {
+        IEnumerable<string> hosts = _hostsToJoin.Union(_names.Select(each => each.Name));
+        IPAddress[] named = await HasLoopbackAsync(hosts, cancellation).ConfigureAwait(false) ? [LocalAddresses.OfOwnName] : [];
+        return named.Append(IPAddress.Loopback).Except([chosen])
+            .Where(each => LocalAddresses.IsFree(new IPEndPoint(each, ClientPort)));
+    }
+
+    private async Task<bool> HasLoopbackAsync(IEnumerable<string> hosts, CancellationToken cancellation) =>
+        (await Task.WhenAll(hosts.Where(host => !IPAddress.TryParse(host, out _)).Select(host => Resolve(host, cancellation)))
+            .ConfigureAwait(false)).Any(found => found.Contains(LocalAddresses.OfOwnName));
+
+    private static bool IsEverywhere(EtcdUrl url) => url.Host is "0.0.0.0" or "::";
+
+    /// <summary>A host name cannot be bound, and its address may change.</summary>
+    private static string ListenUrlOf(EtcdUrl url) =>
+        url.IsUnix || url.Host == "localhost" || IPAddress.TryParse(url.Host, out _) ? url.Text
+            : $"{url.Scheme}://0.0.0.0:{url.Port}";
+
+    /// <summary>
+    /// Returns the address of this host on its route to one of the URLs of --join, or else that of the last start. Waits if there
+    /// is neither.
+    /// </summary>
+    private async Task<IPAddress> FindHostAsync(CancellationToken cancellation)
+    {
+        IReadOnlyList<EtcdUrl> urls = options.UrlsToJoin;
+        for (int tries = 0; ; tries++)
+        {
+            List<IPAddress> sources = [];
+            bool reachesAll = true;
+            foreach (EtcdUrl url in urls)
+            {
+                IPAddress[] addresses =
+                    url.IsUnix ? [IPAddress.Loopback] : await Resolve(url.Host, cancellation).ConfigureAwait(false);
+                int before = sources.Count;
+                sources.AddRange(addresses.Select(LocalAddresses.SourceFor).OfType<IPAddress>());
+                reachesAll &= sources.Count > before;
+            }
+
+            // Some systems give their own name a loopback address, and know it before the names of other hosts.
+            IPAddress? routable = sources.Where(each => !IPAddress.IsLoopback(each) && !each.IsIPv6LinkLocal)
+                .MinBy(each => (int)each.AddressFamily);
+            if ((routable ?? (reachesAll ? sources[0] : null)) is { } source)
+            {
+                log.Info("chose the address from which this host reaches --join", ("host", source.ToString()));
+                return source;
+            }
+
+            if (ChosenHosts.Read(options.Record).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
+            {
+                log.Info("chose the address of the last start, because this host has no route to --join",
+                    ("host", last.ToString()));
+                return last;
+            }
+
+            await PauseAsync(tries, "waiting for an address of --join and a route to it, to choose the address of this member",
+                cancellation, ("join", urls.Select(url => url.Text))).ConfigureAwait(false);
+        }
+    }
+
+    private Task PauseAsync(int tries, string message, CancellationToken cancellation, params (string, object?)[] fields)
+    {
+        if (tries % TriesPerLine == 0)
+        {
+            log.Warn(message, fields);
+        }
+
+        if (tries == 0)
+        {
+            Waiting?.Invoke();
+        }
+
+        return Task.Delay(s_retryInterval, cancellation);
+    }
+
+    private static async Task<IPAddress[]> FindAddressesAsync(string host, CancellationToken cancellation)
+    {
+        try
+        {
+            return await MemberAddresses.FindAsync(host, cancellation).ConfigureAwait(false);
+        }
+        catch (SocketException)
+        {
+            return [];
+        }
+    }
+}

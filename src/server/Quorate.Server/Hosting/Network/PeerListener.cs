@@ -1,0 +1,68 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
+using Quorate.Server.Hosting.Joining;
+using Quorate.Server.Peers;
+
+namespace Quorate.Server.Hosting.Network;
+
+/// <summary>
+/// The listener for other members, which starts before the member itself. When all members of a new cluster start at once, each
+/// asks the others whether the cluster already exists. Members that are still starting answer at once that they do not know,
+/// instead of letting the others wait.
+/// </summary>
+/// <param name="isNewCluster">Whether this is the first start of an initial member, which cannot know of a cluster.</param>
+/// <param name="calls">For a member that has --join and no data, records who calls it; otherwise null.</param>
+internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, PeerCalls? calls) : IAsyncDisposable
+{
+    private readonly TaskCompletionSource<RequestDelegate> _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Task<WebApplication>? _application;
+
+    public void Begin(HttpListeners listeners, IReadOnlyList<EtcdUrl> urls, TlsAcceptor gate) => _application =
+        Task.Run(() => listeners.StartAsync(urls, ListenerKind.Peer, gate, application => application.Run(AnswerAsync)));
+
+    /// <summary>Called when the member runs: from now on it handles the requests. Returns the listener.</summary>
+    public Task<WebApplication> OpenAsync(PeerEndpoints endpoints)
+    {
+        _answers.TrySetResult(endpoints.HandleAsync);
+        return _application!;
+    }
+
+    /// <summary>Closes the listener if the member has not started.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        if (!_answers.TrySetCanceled() || _application is null)
+        {
+            return;
+        }
+
+        try
+        {
+            await (await _application.ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
+        }
+        catch (IOException)
+        {
+            // The listener did not start either. The error of the member's start is reported elsewhere.
+        }
+    }
+
+    private async Task AnswerAsync(HttpContext context)
+    {
+        if (!_answers.Task.IsCompleted && (calls is not null || (isNewCluster && context.Request.Path == "/members")))
+        {
+            calls?.Record(context.Request.Headers[PeerHeaders.RaftTo]);
+            context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
+            return;
+        }
+
+        if (!_answers.Task.IsCompleted && await transport.TryReceiveDatabaseAsync(context).ConfigureAwait(false))
+        {
+            return;
+        }
+
+        RequestDelegate answer = await _answers.Task.WaitAsync(context.RequestAborted);
+        await answer(context);
+    }
+}

@@ -1,0 +1,92 @@
+using System.Net;
+using System.Net.Sockets;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Peers;
+using Quorate.Server.Security;
+using Quorate.Transport;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Server.Hosting.Network;
+
+/// <summary>Creates the transport for connections to other members.</summary>
+internal static class PeerTransportFactory
+{
+    /// <summary>A busy member needs longer for a TLS handshake than its system does to accept (spec 04 §2).</summary>
+    private static readonly TimeSpan s_handshakeTimeout = TimeSpan.FromSeconds(10);
+
+    public static PeerTransport Create(TlsFiles tls, EtcdOptions options, EtcdLog log)
+    {
+        var refusals = new RefusedServers(log);
+        TimeSpan dialTimeout = TimeSpan.FromSeconds(1) + TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value);
+        var handler = new SocketsHttpHandler
+        {
+            ConnectTimeout = dialTimeout + s_handshakeTimeout,
+            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(4),
+            MaxConnectionsPerServer = 1024,
+            UseCookies = false,
+
+            // Keeps the requests of an embedded member out of its host's traces.
+            ActivityHeadersPropagator = null,
+
+            // Ignore proxies from the environment: members must connect directly.
+            UseProxy = false,
+        };
+        TimeSpan writeTimeout = options.Member.RaftWriteTimeout.Value.AtLeast(MemberFlags.MinRaftTimeout);
+        IPAddress? local = options.LocalAddress;
+        var dialer = new Dialer { Prepare = socket => Prepare(socket, local, writeTimeout) };
+        TlsClient client = tls.CreateClient(refusals.LogRejected, refusals.LogRefused);
+        handler.ConnectCallback = async (context, cancellation) =>
+        {
+            using var dial = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+            dial.CancelAfter(dialTimeout);
+            Stream connection = await BlockingSocketStream
+                .ConnectAsync(dialer, context.DnsEndPoint, context.InitialRequestMessage, dial.Token).ConfigureAwait(false);
+            return context.InitialRequestMessage.RequestUri!.Scheme == Uri.UriSchemeHttps
+                ? await client.ConnectAsync(connection, context.DnsEndPoint.Host, cancellation).ConfigureAwait(false)
+                : connection;
+        };
+        return new PeerTransport(handler, TimeProvider.System)
+        {
+            ReadTimeout = options.Member.RaftReadTimeout.Value.AtLeast(MemberFlags.MinRaftTimeout),
+            Sockets = { Tls = client },
+        };
+    }
+
+    /// <param name="local">The source address; null lets the system choose.</param>
+    /// <param name="writeTimeout">How long sent data may stay unacknowledged before the connection is closed.</param>
+    private static void Prepare(Socket socket, IPAddress? local, TimeSpan writeTimeout)
+    {
+        BoundSockets.LimitSilence(socket, writeTimeout);
+        if (OperatingSystem.IsWindows())
+        {
+            ReportRefusalAtOnce(socket);
+        }
+
+        if (local is not null)
+        {
+            socket.Bind(local.AddressFamily == socket.AddressFamily ? new IPEndPoint(local, 0)
+                : throw new SocketException((int)SocketError.AddressFamilyNotSupported));
+        }
+    }
+
+    /// <summary>
+    /// Windows retransmits a SYN that was refused, and reports the refusal only after the last one. The failover waits for that
+    /// report. Peers redial by themselves, so they need no retransmissions (SIO_TCP_INITIAL_RTO).
+    /// </summary>
+    private static void ReportRefusalAtOnce(Socket socket)
+    {
+        const int InitialRto = unchecked((int)0x98000011);
+        const byte Unspecified = 0xff, NoRetransmissions = 0xfe;
+        try
+        {
+            socket.IOControl(InitialRto, [Unspecified, Unspecified, NoRetransmissions, 0], null);
+        }
+        catch (SocketException)
+        {
+            // Without the option, a stopped leader is replaced after the election timeout.
+        }
+    }
+}

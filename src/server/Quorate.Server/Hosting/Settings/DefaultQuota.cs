@@ -1,0 +1,40 @@
+namespace Quorate.Server.Hosting.Settings;
+
+/// <summary>The quota of a member that is given none.</summary>
+internal static class DefaultQuota
+{
+    /// <summary>etcd's default, in bytes.</summary>
+    private const long Least = 2L << 30;
+
+    /// <summary>
+    /// The most that etcd recommends, in bytes. Up to there an ordinary host has the memory for the index of the smallest keys,
+    /// and the cluster can move back to etcd.
+    /// </summary>
+    private const long Most = 8L << 30;
+
+    /// <summary>
+    /// A quarter of a file system of this size in bytes, within the limits above. The rest is for the log and a received
+    /// snapshot.
+    /// </summary>
+    public static long ForDisk(long size) => Math.Clamp(size / 4, Least, Most);
+
+    /// <summary>The quota in bytes for a data directory, which need not exist yet.</summary>
+    public static long For(string directory)
+    {
+        try
+        {
+            var existing = new DirectoryInfo(directory);
+            while (existing is { Exists: false, Parent: { } parent })
+            {
+                existing = parent;
+            }
+
+            return ForDisk(new DriveInfo(existing.FullName).TotalSize);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            // If the directory is of no use, the start says so.
+            return Least;
+        }
+    }
+}

@@ -1,0 +1,256 @@
+using System.ComponentModel;
+using System.Net;
+using Quorate.Replication.Membership;
+using Quorate.Server.Hosting.Configuration;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
+using Quorate.Server.Logging;
+using Quorate.Storage.Files;
+
+namespace Quorate.Server.Hosting;
+
+/// <summary>
+/// The settings of a server. They come from a command line and the environment (<see cref="FromCommandLine"/>), from a file, or
+/// from a program that embeds a member. The constructor parses them once, and the server reads the typed groups of flags. The
+/// methods that take the name of a flag remain for other programs.
+/// </summary>
+[EditorBrowsable(EditorBrowsableState.Never)]
+public sealed class EtcdOptions
+{
+    private readonly Dictionary<string, string> _values;
+    private readonly ServerFlags _flags;
+
+    /// <param name="values">The texts of the flags that are set, by their names without leading hyphens.</param>
+    /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
+    public EtcdOptions(IReadOnlyDictionary<string, string>? values = null)
+    {
+        _values = new Dictionary<string, string>(values ?? new Dictionary<string, string>());
+        foreach ((string name, string value) in _values)
+        {
+            FlagDefinition flag = ServerFlags.ByName.GetValueOrDefault(name)
+                ?? throw new ArgumentException($"no such flag: {name}");
+            if (flag.GetValidationError(value) is { } error)
+            {
+                throw new ArgumentException($"invalid value \"{value}\" for {name}: {error}");
+            }
+        }
+
+        _flags = new ServerFlags(_values);
+        Gates = new FeatureGates(Features.Gates.Value);
+        CompatVersion = Version.Parse(Features.CompatVersion.Value);
+    }
+
+    /// <summary>Messages to log once the log is open: level, message, fields.</summary>
+    public IReadOnlyList<(string Level, string Message, (string Key, object? Value)[] Fields)> Notes { get; init; } = [];
+
+    /// <summary>Whether the settings come from a file. One validation rule does not apply then.</summary>
+    public bool IsFromFile { get; init; }
+
+    public FeatureGates Gates { get; }
+
+    public Version CompatVersion { get; }
+
+    public string Name => Member.Name.Value;
+
+    public string DataDirectory => Member.DataDir.Value is { Length: > 0 } directory ? directory : $"{Name}.etcd";
+
+    public IReadOnlyList<EtcdUrl> PeerListenUrls => Member.ListenPeerUrls.Value;
+
+    public IReadOnlyList<EtcdUrl> ClientListenUrls => Member.ListenClientUrls.Value;
+
+    /// <summary>
+    /// The source address of connections to peers. With the feature gate SetMemberLocalAddr, it is the first address that is
+    /// announced to them; null lets the system choose.
+    /// </summary>
+    public IPAddress? LocalAddress => Gates.SetMemberLocalAddr
+        ? Clustering.AdvertisePeerUrls.Value.Select(RoutableAddressOf).FirstOrDefault(address => address is not null)
+        : null;
+
+    /// <summary>Whether the initial members come from a discovery service or DNS.</summary>
+    public bool UsesDiscovery =>
+        Discovery.Srv.Value.Length > 0 || Discovery.SrvName.Value.Length > 0 || Discovery.Endpoints.Text.Length > 0;
+
+    /// <summary>The configured initial cluster; by default, this member alone with its announced URLs.</summary>
+    public string InitialCluster
+    {
+        get
+        {
+            string defaultCluster = $"{Member.Name.Definition.Default}={Clustering.AdvertisePeerUrls.Definition.Default}";
+            if (Clustering.InitialCluster.IsSet && Clustering.InitialCluster.Value != defaultCluster)
+            {
+                return Clustering.InitialCluster.Value;
+            }
+
+            if (UsesDiscovery || Join.IsUsed)
+            {
+                return "";
+            }
+
+            return HasDefaultName
+                ? defaultCluster
+                : string.Join(',', Clustering.AdvertisePeerUrls.Texts.Select(url => $"{Name}={url}"));
+        }
+    }
+
+    internal MemberFlags Member => _flags.Member;
+
+    internal FeatureFlags Features => _flags.Features;
+
+    internal ClusteringFlags Clustering => _flags.Clustering;
+
+    internal DiscoveryFlags Discovery => _flags.Clustering.Discovery;
+
+    internal JoinFlags Join => _flags.Clustering.Join;
+
+    internal IReadOnlyList<EtcdUrl> UrlsToJoin => Join.ToUrls(Security);
+
+    internal SecurityFlags Security => _flags.Security;
+
+    internal AuthFlags Auth => _flags.Auth;
+
+    internal MonitoringFlags Monitoring => _flags.Monitoring;
+
+    internal LoggingFlags Logging => _flags.Logging;
+
+    internal TracingFlags Tracing => _flags.Tracing;
+
+    internal UnsafeFlags Unsafe => _flags.Unsafe;
+
+    internal bool HasDefaultName => Name == Member.Name.Definition.Default;
+
+    /// <summary>The directory of the write-ahead log.</summary>
+    internal string WalDirectory =>
+        Member.WalDir.Value is { Length: > 0 } directory ? directory : Path.Combine(DataDirectory, "member", "wal");
+
+    internal MemberRecord Record => new(LocalFileSystem.Instance, DataDirectory);
+
+    /// <summary>The quota of the database in bytes; negative for none.</summary>
+    internal long QuotaBytes =>
+        Member.QuotaBackendBytes.Value != 0 ? Member.QuotaBackendBytes.Value : DefaultQuota.For(DataDirectory);
+
+    /// <summary>The file, line and key of each setting that comes from a file, by the name of its flag.</summary>
+    private Dictionary<string, string> Places { get; init; } = [];
+
+    /// <summary>
+    /// Reads a command line. Throws a <see cref="FlagException"/> if it is malformed, a <see cref="HelpException"/> if it asks
+    /// for help, and an <see cref="OptionsException"/> for superfluous arguments and invalid variables.
+    /// </summary>
+    public static EtcdOptions FromCommandLine(IReadOnlyList<string> arguments, IReadOnlyDictionary<string, string> environment)
+    {
+        if (arguments.Any(Secrets.IsPem))
+        {
+            // Other errors would repeat the arguments.
+            throw new OptionsException("the command line has the content of a PEM file; give the path of the file instead");
+        }
+
+        ConfiguredValues configured = CommandLineParser.Parse(arguments);
+        var flagsOnly = new EtcdOptions(configured.Values);
+        if (flagsOnly.Member.Version.Value)
+        {
+            // The version is printed even if environment variables are invalid.
+            return flagsOnly;
+        }
+
+        Flag<string> flag = flagsOnly.Member.ConfigFile;
+        string path = flag.Value.Length > 0 ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
+        Flag<string> secret = flagsOnly.Security.Secret.File;
+        bool wantsSecret = secret.IsSet || environment.ContainsKey(secret.Definition.Variable);
+        if (path.Length > 0)
+        {
+            ConfiguredValues file = ConfigFile.Read(path);
+            configured.Info("loaded server configuration, other configuration command line flags and environment variables "
+                + "will be ignored if provided", ("path", path));
+            var options = new EtcdOptions(file.Values)
+            {
+                Notes = [.. configured.Notes, .. file.Notes],
+                IsFromFile = true,
+                Places = file.Places,
+            };
+            return options.CheckV2Stage(isFlag: false)
+                .CheckSecret(wantsSecret, $"flags and variables are ignored beside --config-file: set {secret.Name} in {path}");
+        }
+
+        EnvironmentVariables.AddTo(configured, environment);
+        return new EtcdOptions(configured.Values) { Notes = configured.Notes }
+            .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
+            .CheckSecret(wantsSecret && !secret.IsSet, $"{secret.Definition.Variable} is empty; give it the path of the file");
+    }
+
+    /// <inheritdoc cref="Replication.InitialCluster.Parse"/>
+    public static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> ParseCluster(string text) =>
+        Replication.InitialCluster.Parse(text);
+
+    /// <summary>Throws an <see cref="OptionsException"/> if the settings contradict each other.</summary>
+    /// <param name="log">Receives warnings about valid but questionable settings.</param>
+    public void Validate(EtcdLog? log = null) => new OptionsValidator(this, log).ValidateAll();
+
+    /// <summary>Whether a value was configured.</summary>
+    public bool IsSet(string name) => _values.ContainsKey(name);
+
+    public string Text(string name) => _values.TryGetValue(name, out string? value) ? value : ServerFlags.ByName[name].Default;
+
+    public bool Boolean(string name) => FlagValues.ToBoolean(Text(name));
+
+    public long Integer(string name) => FlagValues.ToInteger(ServerFlags.ByName[name].ToPlain(Text(name)));
+
+    public TimeSpan Duration(string name) => FlagValues.ToDuration(Text(name));
+
+    /// <summary>Returns a duration, or <paramref name="whenZero"/> if it is not above zero.</summary>
+    public TimeSpan Duration(string name, TimeSpan whenZero) => Duration(name) is { Ticks: > 0 } value ? value : whenZero;
+
+    public IReadOnlyList<EtcdUrl> Urls(string name) => FlagValues.ToUrls(Text(name), ServerFlags.ByName[name].Default);
+
+    public IReadOnlyList<string> List(string name) => FlagValues.ToList(Text(name));
+
+    /// <summary>Adds to an error where a file sets the given flags, and those that the error names as --flag.</summary>
+    internal string Locate(string error, params Flag[] flags)
+    {
+        IEnumerable<string> named = error.Split("--").Skip(1)
+            .Select(rest => string.Concat(rest.TakeWhile(letter => char.IsAsciiLetterOrDigit(letter) || letter == '-')));
+        IEnumerable<string> involved = flags.Select(flag => flag.Name).Union(named);
+        string[] places = [.. involved.Where(Places.ContainsKey).Select(name => Places[name])];
+        return places.Length == 0 ? error : $"{error} ({string.Join("; ", places)})";
+    }
+
+    /// <summary>Returns a copy with some values changed.</summary>
+    internal EtcdOptions With(params IEnumerable<(Flag Flag, string Value)> changes)
+    {
+        var values = new Dictionary<string, string>(_values);
+        foreach ((Flag flag, string value) in changes)
+        {
+            values[flag.Name] = value;
+        }
+
+        return new EtcdOptions(values) { Notes = Notes, IsFromFile = IsFromFile, Places = Places };
+    }
+
+    /// <summary>Returns the IP address of a URL; null for a host name, a loopback address or the unspecified address.</summary>
+    private static IPAddress? RoutableAddressOf(EtcdUrl url)
+    {
+        bool isRoutable = IPAddress.TryParse(url.Host, out IPAddress? address)
+            && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any);
+        return isRoutable ? address : null;
+    }
+
+    /// <summary>A member that was meant to have a secret must not start open.</summary>
+    private EtcdOptions CheckSecret(bool isWanted, string error) =>
+        isWanted && !Security.Secret.IsUsed ? throw new OptionsException(error) : this;
+
+    /// <summary>Refuses the default stage of etcd 3.5 in later versions. The version is known only at the end.</summary>
+    private EtcdOptions CheckV2Stage(bool isFlag)
+    {
+        const string Invalid = "invalid value \"not-yet\"";
+        Flag<string> stage = Clustering.V2Deprecation;
+        if (stage.Value != "not-yet" || CompatVersion.Minor <= 5)
+        {
+            return this;
+        }
+
+        if (isFlag)
+        {
+            throw new FlagException($"{Invalid} for flag -{stage.Name}: {Invalid}");
+        }
+
+        throw new OptionsException(IsFromFile ? Locate(Invalid, stage) : $"{Invalid} for {stage.Definition.Variable}: {Invalid}");
+    }
+}

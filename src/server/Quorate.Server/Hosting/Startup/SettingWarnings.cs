@@ -1,0 +1,119 @@
+using Quorate.Diagnostics.Text;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Operations;
+
+namespace Quorate.Server.Hosting.Startup;
+
+/// <summary>Logs settings that the server adjusts, and settings that are not recommended (spec 06 §4, §13).</summary>
+internal static class SettingWarnings
+{
+    private const long RecommendedRequest = 10 * 1024 * 1024;
+
+    /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
+    private const long HighestQuota = 32L * 1024 * 1024 * 1024;
+
+    /// <summary>Warns of a missing data directory, and of flags that are deprecated or have no effect (spec 06 §6.2).</summary>
+    public static void WriteFlagWarnings(EtcdOptions options, EtcdLog log)
+    {
+        if (options.Member.DataDir.Value.Length == 0)
+        {
+            log.Warn("'data-dir' was empty; using default", ("data-dir", options.DataDirectory));
+        }
+
+        if (options.Member.MaxSnapshots.IsSet)
+        {
+            log.Warn("--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8.");
+        }
+
+        if (options.Clustering.V2Deprecation.IsSet && !options.Clustering.DropsV2Keys)
+        {
+            log.Warn("--v2-deprecation is deprecated and scheduled for removal in v3.8. "
+                + "The default value is enforced, ignoring user input.");
+        }
+
+        if (options.Member.BackendFreelistType.IsSet)
+        {
+            log.Warn("flag has no effect", ("flag", options.Member.BackendFreelistType.Name));
+        }
+    }
+
+    public static void Write(EtcdOptions options, EtcdLog log)
+    {
+        MemberFlags member = options.Member;
+        Flag<TimeSpan>[] raftTimeouts = [member.RaftReadTimeout, member.RaftWriteTimeout];
+        foreach (Flag<TimeSpan> flag in raftTimeouts.Where(flag => flag.Value < MemberFlags.MinRaftTimeout))
+        {
+            log.Info($"{flag.Name} increased to minimum value: {GoDuration.Format(MemberFlags.MinRaftTimeout)}");
+        }
+
+        if (member.MaxRequestBytes.Value > RecommendedRequest)
+        {
+            log.Warn("exceeded recommended request limit",
+                member.MaxRequestBytes.LogField,
+                ("max-request-size", ByteSize.Format(member.MaxRequestBytes.Value)),
+                ("recommended-request-bytes", RecommendedRequest),
+                ("recommended-request-size", ByteSize.Format(RecommendedRequest)));
+        }
+
+        if (options.Logging.Logger.Value == "capnslog")
+        {
+            log.Warn("--logger=capnslog has no effect: the log has the format of --logger=zap");
+        }
+
+        LogSecurity(options.Auth, options.Security, log);
+        LogQuota(member.QuotaBackendBytes.Value, options.QuotaBytes, log);
+        if (member.SnapshotCount.Value == 0)
+        {
+            log.Info("updating snapshot-count to default",
+                ("given-snapshot-count", 0), ("updated-snapshot-count", member.SnapshotCount.Fallback));
+        }
+
+        if (options.Features.WatchProgressNotifyInterval.PositiveOrFallback < FeatureFlags.MinWatchProgressInterval)
+        {
+            log.Warn("adjusting watch progress notify interval to minimum period",
+                ("min-watch-progress-notify-interval", FeatureFlags.MinWatchProgressInterval));
+        }
+    }
+
+    private static void LogSecurity(AuthFlags auth, SecurityFlags security, EtcdLog log)
+    {
+        if (auth.Token.Value == "simple")
+        {
+            log.Warn("simple token is not cryptographically signed");
+        }
+
+        if (!auth.HasValidBcryptCost)
+        {
+            log.Warn("use default bcrypt cost instead of the invalid given cost",
+                ("min-cost", AuthFlags.MinBcryptCost), ("max-cost", AuthFlags.MaxBcryptCost),
+                ("default-cost", auth.BcryptCost.Fallback), ("given-cost", auth.BcryptCost.Value));
+        }
+
+        if (security.Cors.Value is [] or ["*"] && !security.ClientCertAuth.Value)
+        {
+            log.Info("any page in a browser that reaches this member may write to it while authentication is disabled; "
+                + "--cors with a list keeps other origins out");
+        }
+    }
+
+    private static void LogQuota(long given, long quota, EtcdLog log)
+    {
+        const string Name = "v3-applier";
+        if (given < 0)
+        {
+            log.Info("disabled backend quota", ("quota-name", Name), ("quota-size-bytes", given));
+            return;
+        }
+
+        if (quota > HighestQuota)
+        {
+            log.Warn("quota exceeds the maximum value",
+                ("quota-name", Name), ("quota-size-bytes", quota), ("quota-size", ByteSize.Format(quota)),
+                ("quota-maximum-size-bytes", HighestQuota), ("quota-maximum-size", ByteSize.Format(HighestQuota)));
+        }
+
+        log.Info(given == 0 ? "enabled backend quota with default value" : "enabled backend quota",
+            ("quota-name", Name), ("quota-size-bytes", quota), ("quota-size", ByteSize.Format(quota)));
+    }
+}

@@ -1,0 +1,51 @@
+namespace Quorate.Server.Peers;
+
+/// <summary>
+/// Decides when the process of a peer seems to have ended: its streams have closed, and each of its URLs has refused a connection
+/// since. One refusal is not enough, because a URL may never have worked. It is thread-safe.
+/// </summary>
+internal sealed class PeerExitDetector
+{
+    private readonly Lock _lock = new();
+    private readonly HashSet<string> _refusing = [];
+    private int _streams;
+
+    /// <summary>Whether a stream from the peer was open since its end was last reported.</summary>
+    private bool _hasRun;
+
+    public bool HasStream => Volatile.Read(ref _streams) > 0;
+
+    public void StreamOpened()
+    {
+        lock (_lock)
+        {
+            _streams++;
+            _hasRun = true;
+            _refusing.Clear();
+        }
+    }
+
+    public void StreamClosed()
+    {
+        lock (_lock)
+        {
+            _streams--;
+        }
+    }
+
+    /// <summary>Records that a URL has refused a connection. Returns true once for each end of the peer.</summary>
+    public bool Refused(string url, IReadOnlyList<string> urls)
+    {
+        lock (_lock)
+        {
+            if (_streams > 0 || !_hasRun)
+            {
+                return false;
+            }
+
+            _refusing.Add(url);
+            _hasRun = !urls.All(_refusing.Contains);
+            return !_hasRun;
+        }
+    }
+}
