@@ -81,6 +81,19 @@ public sealed class LayoutTests
         Assert.Equal([$"{outer} uses {inner}: B", $"{inner} uses {outer}: A"], FolderCycles.Find(project));
     }
 
+    [Fact]
+    public void The_folder_dependency_check_places_a_partial_type_with_its_main_part()
+    {
+        SourceFile[] project =
+        [
+            new("p/Compatibility/A.Released.cs", "partial class A { B _old; }"),
+            new("p/A.cs", "partial class A { }"),
+            new("p/B.cs", "class B { A _a; }"),
+        ];
+
+        Assert.Empty(FolderCycles.Find(project));
+    }
+
     /// <summary>Lists all violations; Assert.Empty would show only the first five.</summary>
     private static void AssertNone(IEnumerable<string> violations)
     {

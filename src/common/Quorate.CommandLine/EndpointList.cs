@@ -6,7 +6,7 @@ namespace Quorate.CommandLine;
 /// Parses the endpoints of a cluster tolerantly. They may be separated by commas, semicolons or spaces, and enclosed in brackets
 /// or quotes. Without a host, this machine is meant; without a port, port 2379.
 /// </summary>
-public static class EndpointList
+public static partial class EndpointList
 {
     private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'];
     private static readonly char[] s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];
@@ -34,9 +34,6 @@ public static class EndpointList
             .Where(each => each.Length > 0)
             .Select(Complete)];
     }
-
-    /// <summary>Returns the path in a unix: or unixs: endpoint.</summary>
-    public static string SocketPath(string endpoint) => ClientEndpoint.Parse(endpoint).Host;
 
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)

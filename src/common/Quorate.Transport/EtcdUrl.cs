@@ -8,7 +8,7 @@ namespace Quorate.Server.Hosting;
 /// </summary>
 /// <param name="Host">The host without brackets, or the path of a socket.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record EtcdUrl(string Scheme, string Host, int Port, string Text)
+public sealed partial record EtcdUrl(string Scheme, string Host, int Port, string Text)
 {
     public bool IsTls => Scheme is "https" or "unixs";
 
@@ -56,10 +56,6 @@ public sealed record EtcdUrl(string Scheme, string Host, int Port, string Text)
 
         return path < 0 ? null : $"URL must not contain a path: {text}";
     }
-
-    /// <summary>The former name of <see cref="GetValidationError"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public static string? Fault(string text) => GetValidationError(text);
 
     public static EtcdUrl Parse(string text)
     {

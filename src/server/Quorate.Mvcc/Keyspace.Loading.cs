@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 
 namespace Quorate.Mvcc;
@@ -86,10 +85,6 @@ public sealed partial class Keyspace
     /// </summary>
     public void BeginStoringIndex() => _backend.BeginStoringIndex(_state.Revision, Index, _leases.LeaseOf);
 
-    /// <summary>The former name of <see cref="BeginStoringIndex"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void BeginCheckpoint() => BeginStoringIndex();
-
     /// <summary>
     /// Stores the key index when the member stops, unless the next start has little to read without it. No other thread may use
     /// the store.
@@ -104,10 +99,6 @@ public sealed partial class Keyspace
             FinishStoringIndex();
         }
     }
-
-    /// <summary>The former name of <see cref="StoreIndex"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void StoreCheckpoint(long least) => StoreIndex(least);
 
     private void FinishStoringIndex()
     {

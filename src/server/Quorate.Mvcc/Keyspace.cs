@@ -47,12 +47,6 @@ public sealed partial class Keyspace
     /// <summary>The number of keys that exist at the current revision.</summary>
     public long KeyCount => State.Index.Published.Live;
 
-    /// <summary>
-    /// The limits on slow responses for programs that call <see cref="RangeResult.SendSlowly"/>. The server itself uses
-    /// <c>OldStates</c>.
-    /// </summary>
-    public SlowReads SlowReads { get; } = new(TimeProvider.System);
-
     internal HeapPlan Heap { get; }
 
     /// <summary>The newest view of the index. It may be empty while a snapshot is installed.</summary>

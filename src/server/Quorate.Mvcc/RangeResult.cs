@@ -13,7 +13,7 @@ namespace Quorate.Mvcc;
 /// stays open until the result is disposed. The server's own responses are <see cref="LazyResponse"/> objects instead.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed unsafe class RangeResult : IDisposable, ISlowRead
+public sealed unsafe partial class RangeResult : IDisposable
 {
     private BackendView? _view;
     private void* _copy;
@@ -50,23 +50,6 @@ public sealed unsafe class RangeResult : IDisposable, ISlowRead
     /// <summary>Whether the limit has excluded some keys.</summary>
     public bool More { get; }
 
-    /// <summary>The index of the first row that is not yet sent. The memory of earlier rows may already be released.</summary>
-    public int Next { get; set; }
-
-    public long Sent { get; set; }
-
-    /// <summary>
-    /// Registers the result as one that is sent at the client's pace. From then on its rows may be copied or dropped at any time,
-    /// so the caller must hold a lock on <see cref="Rows"/> when it reads them.
-    /// </summary>
-    /// <param name="end">Ends the client's call, as in <see cref="SlowReads.Add"/>.</param>
-    /// <returns>The registration. It must be disposed before this result.</returns>
-    public IDisposable SendSlowly(SlowReads reads, Action end)
-    {
-        _isSlow = true;
-        return reads.Add(this, end);
-    }
-
     /// <summary>Converts the result to a response message. Its header contains only the revision.</summary>
     public RangeResponse ToResponse()
     {
@@ -84,59 +67,6 @@ public sealed unsafe class RangeResult : IDisposable, ISlowRead
         }
 
         return response;
-    }
-
-    public long? TryCopyRest(long limit)
-    {
-        if (!Monitor.TryEnter(Rows))
-        {
-            return null;
-        }
-
-        try
-        {
-            if (_view is null)
-            {
-                return 0;
-            }
-
-            long size = 0;
-            for (int index = Next; index < Rows.Count; index++)
-            {
-                size += Rows[index].Length;
-            }
-
-            if (size > limit)
-            {
-                return null;
-            }
-
-            byte* place = (byte*)(_copy = NativeMemory.Alloc((nuint)size));
-            for (int index = Next; index < Rows.Count; index++)
-            {
-                ReadOnlySpan<byte> row = Rows[index].Span;
-                var copy = new Span<byte>(place, row.Length);
-                row.CopyTo(copy);
-                Rows[index] = new Row(copy);
-                place += row.Length;
-            }
-
-            ReleaseView();
-            return size;
-        }
-        finally
-        {
-            Monitor.Exit(Rows);
-        }
-    }
-
-    public void Abandon()
-    {
-        lock (Rows)
-        {
-            Rows.Clear();
-            ReleaseView();
-        }
     }
 
     public void Dispose()

@@ -12,7 +12,7 @@ namespace Quorate.Server.Replication;
 
 /// <summary>The settings of one member. Defaults are etcd's (spec 06).</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record MemberOptions
+public sealed partial record MemberOptions
 {
     private static readonly HeapPlan s_noPlan = new();
 
@@ -186,14 +186,6 @@ public sealed record MemberOptions
 
     public TimeSpan StoredIndexInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The former name of <see cref="StoredIndexBytes"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public long CheckpointBytes { get => StoredIndexBytes; init => StoredIndexBytes = value; }
-
-    /// <summary>The former name of <see cref="StoredIndexInterval"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public TimeSpan CheckpointInterval { get => StoredIndexInterval; init => StoredIndexInterval = value; }
-
     /// <summary>Resolves host names to compare URLs at the first start. Null compares the URLs as text.</summary>
     public ResolveUrl? ResolveUrl { get; init; }
 
@@ -257,10 +249,6 @@ public sealed record MemberOptions
     /// warns about unknown files there.
     /// </summary>
     public string StoredIndexPath => $"{DataDirectory}/member/index";
-
-    /// <summary>The former name of <see cref="StoredIndexPath"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public string CheckpointPath => StoredIndexPath;
 
     public string LogDirectory => string.IsNullOrEmpty(WalDirectory) ? $"{DataDirectory}/member/wal" : WalDirectory;
 

@@ -7,7 +7,7 @@ namespace Quorate.Server.Operations;
 
 /// <summary>Metrics of gRPC calls, by method and outcome (spec 06 §15.5).</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class GrpcMetrics
+public sealed partial class GrpcMetrics
 {
     private static readonly double[] s_bounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
@@ -58,11 +58,6 @@ public sealed class GrpcMetrics
             _sent.With(method, service, kind),
             _times?.With(method, service, kind));
     }
-
-    /// <summary>Number of running calls that will end soon: no streams, and no calls that wait for a lock.</summary>
-    public long RunningBriefCalls => _methods
-        .Where(method => method.Value.IsUnary && method.Key.Method is not ("Lock" or "Campaign"))
-        .Sum(method => method.Value.Running);
 
     /// <param name="clientVersion">The version that the client announces; null if it announces none.</param>
     public void CountRequest(string? clientVersion, bool isUnary)

@@ -21,7 +21,7 @@ namespace Quorate.Server.Api;
 /// registers the required services with <see cref="AddTo"/>, and passes its requests on with <see cref="Map"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdApi
+public sealed partial class EtcdApi
 {
     private readonly ServiceContext _context;
     private readonly GrpcServices _services;
@@ -82,10 +82,6 @@ public sealed class EtcdApi
             };
         }
     }
-
-    /// <summary>Creates the JSON gateway before a request has to wait for it.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public void Complete() => _ = Gateway;
 
     /// <summary>Reports to clients that watch the server's health that it is stopping, and ends endless calls.</summary>
     internal void Leave()

@@ -89,10 +89,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     public long DataSize => (long)Volatile.Read(ref _dataCount) * PageSize;
 
-    /// <summary>The bytes by which the database has grown since it was opened, but at most those that now hold no data.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public long Borrowed => Math.Max(Math.Min(Size - _sizeAtOpening, Size - DataSize), 0);
-
     private ulong _highWater;
     private ulong _freeCount;
     private ulong _dataCount;
@@ -108,10 +104,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     /// <summary>The <see cref="BoltWriteTransaction.StoredIndexId"/> of the newest state.</summary>
     public UInt128 StoredIndexId => _meta.StoredIndexId;
-
-    /// <summary>The former name of <see cref="StoredIndexId"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public UInt128 CheckpointId => StoredIndexId;
 
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them

@@ -4,7 +4,7 @@ namespace Quorate.Storage.Bolt;
 
 /// <summary>Options for opening a database.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record BoltOptions
+public sealed partial record BoltOptions
 {
     /// <summary>Opens the database for reading only. The file is not locked, and nothing is written to it.</summary>
     public bool ReadOnly { get; init; }
@@ -30,14 +30,6 @@ public sealed record BoltOptions
     /// and <see cref="BoltDatabase.SearchStep"/> checks the rest. If null, opening checks all pages.
     /// </summary>
     public Func<UInt128, bool>? HasStoredIndex { get; init; }
-
-    /// <summary>The former name of <see cref="HasStoredIndex"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public Func<UInt128, bool>? HasCheckpoint
-    {
-        get => HasStoredIndex;
-        init => HasStoredIndex = value;
-    }
 
     /// <summary>
     /// Called when a damaged page is found, before the exception is thrown. It runs on the thread that read the page.

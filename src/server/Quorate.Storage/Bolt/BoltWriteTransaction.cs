@@ -7,7 +7,7 @@ namespace Quorate.Storage.Bolt;
 /// discards them. It keeps references to the given keys and values, so they must not change until it ends.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltWriteTransaction : IDisposable
+public sealed partial class BoltWriteTransaction : IDisposable
 {
     private readonly BoltDatabase _database;
     private readonly BoltMeta _meta;
@@ -35,14 +35,6 @@ public sealed class BoltWriteTransaction : IDisposable
     /// The caller guarantees that the file and the new state together contain everything that a reader of the file needs.
     /// </summary>
     public UInt128 StoredIndexId { get; set; }
-
-    /// <summary>The former name of <see cref="StoredIndexId"/>.</summary>
-    [EditorBrowsable(EditorBrowsableState.Never)]
-    public UInt128 CheckpointId
-    {
-        get => StoredIndexId;
-        set => StoredIndexId = value;
-    }
 
     internal int PageSize => _database.PageSize;
 

@@ -3,7 +3,6 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Mvcc.Backing;
 
-// These names were released and stay for programs that use them.
 public sealed partial class Backend
 {
     /// <summary>The former name of <see cref="IsStoringIndex"/>.</summary>
