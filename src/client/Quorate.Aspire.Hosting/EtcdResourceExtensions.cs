@@ -57,7 +57,7 @@ public static class EtcdResourceExtensions
         "--initial-advertise-peer-urls", PeerUrl,
         "--initial-cluster", $"{member.Name}={PeerUrl}",
 
-        // Aspire shows every line of standard error as an error.
+        // Log to standard output, because Aspire shows every line of standard error as an error.
         "--log-outputs", "stdout",
     ];
 }

@@ -24,7 +24,7 @@ internal sealed class TemporaryData : IDisposable
         // because its owner may have created the file and not locked it yet.
         _lock.SetLength(1);
 
-        // DistributedApplication.Run does not dispose this service.
+        // Clean up when the application stops, because DistributedApplication.Run does not dispose this service.
         lifetime.ApplicationStopped.Register(Dispose);
     }
 

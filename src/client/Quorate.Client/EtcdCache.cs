@@ -95,7 +95,8 @@ public class EtcdCache : IAsyncDisposable
                 Abandon(watching);
             }
 
-            // If the range is read again in the meantime, the cluster may have been restored and never reach the revision.
+            // Wait only while the same watch runs. If the range is read again meanwhile, the cluster may have been restored and
+            // may never reach this revision, so start over.
             if (await WaitAsync(now, watching, cancellation).ConfigureAwait(false) is { } view)
             {
                 return view;

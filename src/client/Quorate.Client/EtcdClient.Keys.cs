@@ -205,7 +205,7 @@ public partial class EtcdClient
         }
         catch (EtcdException)
         {
-            // The caller keeps asking the members.
+            // The check has failed, which is not fatal: the caller goes on repeating its read.
         }
     }
 

@@ -100,7 +100,7 @@ public class EtcdRegistration : IAsyncDisposable
 
             await RegisterAsync(cancellation).ConfigureAwait(false);
 
-            // The old lease ends only now, because the key may still have been attached to it.
+            // Revoke the old lease only now. The key may still have been attached to it, and would have vanished for a moment.
             _ = lost.Session.DisposeAsync().AsTask();
             Client.Connection.Log.RegisteredAgain(Key.ToString());
         }

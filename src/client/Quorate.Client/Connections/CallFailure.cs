@@ -99,7 +99,8 @@ internal static class CallFailure
             return call.Status.Detail;
         }
 
-        // The messages of these two already name the cause.
+        // The message of a TLS alert or an authentication error already names the cause. For other errors, look for a clearer
+        // one.
         return cause is TlsAlertException or AuthenticationException ? cause.Message
             : Causes(first).Select(LibraryErrorText.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }

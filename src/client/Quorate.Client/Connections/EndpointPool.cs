@@ -111,7 +111,10 @@ internal sealed class EndpointPool : IDisposable
         WakeCalls();
     }
 
-    /// <summary>A silent member may only be paused, so a call waits for it as long as its deadline allows.</summary>
+    /// <summary>
+    /// Whether a call should keep waiting for an endpoint that accepts connections but does not respond. Such a member may only
+    /// be paused, so a call waits for it as long as its deadline allows.
+    /// </summary>
     private static bool MayResume(Endpoint endpoint, Deadline deadline) =>
         endpoint is { State: EndpointState.Failed, Failure.IsSilence: true } && deadline.Left is not null;
 

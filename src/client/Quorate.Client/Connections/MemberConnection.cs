@@ -194,7 +194,7 @@ internal sealed class MemberConnection
         }
         catch (ArgumentOutOfRangeException)
         {
-            // The process has set a lower limit for all windows.
+            // The process has set a lower limit for all HTTP/2 windows, so keep the default size.
         }
 
         return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions

@@ -20,7 +20,7 @@ internal sealed class RotatingFileOutput : ILogOutput
     private readonly TimeProvider _time;
     private UnixFileMode _mode;
 
-    /// <summary>Null after a rotation, until the new file could be opened.</summary>
+    /// <summary>The open log file; null after a rotation, until the new file could be opened.</summary>
     private AppendedFile? _file;
 
     public RotatingFileOutput(string path, LogRotation rotation, TimeProvider time, UnixFileMode mode = AppendedFile.DefaultMode)

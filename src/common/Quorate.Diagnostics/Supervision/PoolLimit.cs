@@ -64,7 +64,7 @@ internal static class PoolLimit
     /// </summary>
     private static void Grow(int workers)
     {
-        // The system still counts a trial thread for a moment after it was joined.
+        // Wait a moment, because the system still counts a trial thread against its limit just after the thread was joined.
         Thread.Sleep(s_moment);
         SetLimits(workers + Spare, workers + Spare);
         SpinWait.SpinUntil(() => ThreadPool.ThreadCount >= workers + Spare, s_moment);

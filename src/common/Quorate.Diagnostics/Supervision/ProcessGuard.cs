@@ -37,7 +37,7 @@ internal sealed class ProcessGuard
     /// <summary>Whether the process is one of our executables.</summary>
     public static bool OwnsProcess { get; set; }
 
-    /// <summary>Null unless a long-running command of our executables has started it.</summary>
+    /// <summary>The guard of this process; null unless a long-running command of our executables has started one.</summary>
     public static ProcessGuard? Current { get; private set; }
 
     public static void Start(EtcdLog log)

@@ -3,7 +3,7 @@ namespace Quorate;
 /// <summary>What is known about whether a member runs.</summary>
 public enum MemberCondition
 {
-    /// <summary>It answers the observer.</summary>
+    /// <summary>The member answers the observer, which is the client or member that computes the verdict.</summary>
     Running,
 
     /// <summary>The observer has no answer from it, but another member is connected to it.</summary>
@@ -12,10 +12,12 @@ public enum MemberCondition
     /// <summary>It answers, but does not know the leader that the others have.</summary>
     Isolated,
 
-    /// <summary>It does not answer the observer. Whether its peers reach it is unknown: Go etcd does not tell.</summary>
+    /// <summary>
+    /// The member does not answer the observer. Whether its peers reach it is unknown, because Go etcd does not report that.
+    /// </summary>
     Silent,
 
-    /// <summary>It does not answer, and the members that tell their connections have none to it.</summary>
+    /// <summary>The member does not answer, and the members that report their connections have none to it.</summary>
     Down,
 
     /// <summary>It was added, and has never finished its start.</summary>

@@ -11,7 +11,9 @@ namespace Quorate.Protocol.Wire;
 /// </remarks>
 internal static class AliasingParser
 {
-    /// <summary>In bytes. Smaller fields are cheaper to copy.</summary>
+    /// <summary>
+    /// The size in bytes from which a field is referenced instead of copied. Smaller fields are cheaper to copy.
+    /// </summary>
     private const int LargeField = 4096;
 
     private const int VarintType = 0;

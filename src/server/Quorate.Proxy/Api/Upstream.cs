@@ -105,7 +105,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
                     : responses.WriteAsync(response);
                 if (!writing.IsCompleted)
                 {
-                    // Count what the member sends while the client is slow.
+                    // The client is slow, so reserve memory for what the member can send in the meantime.
                     await memory.ReserveAsync(ResponseMemory.Window, memory.Token).ConfigureAwait(false);
                 }
 

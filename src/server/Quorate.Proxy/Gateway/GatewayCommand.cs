@@ -38,7 +38,7 @@ internal static class GatewayCommand
         }
         catch (GatewayException error)
         {
-            // etcd writes these messages to standard output.
+            // Write the error to standard output and not to standard error, as etcd does.
             await Console.Out.WriteAsync(error.Message).ConfigureAwait(false);
             return ExitCodes.Error;
         }

@@ -50,7 +50,9 @@ public sealed partial class EtcdApi
     internal bool HasWork =>
         _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
 
-    /// <summary>Null if it is disabled. The first JSON request creates it, because most members never get one.</summary>
+    /// <summary>
+    /// The JSON gateway; null if it is disabled. The first JSON request creates it, because most members never get one.
+    /// </summary>
     private JsonGateway? Gateway =>
         _context.Options.EnableGateway ? LazyInitializer.EnsureInitialized(ref _gateway, ref _gatewayLock, _createGateway) : null;
 

@@ -96,7 +96,7 @@ internal sealed class GatewayCall : ClientCall
     {
         PipeWriter output = _http.Response.BodyWriter;
 
-        // The HTTP/2 server counts its output by itself.
+        // Quorate's HTTP/2 server counts its output in the budget by itself, so only Kestrel's output is counted here.
         long size = output is not ResponseBody && output.CanGetUnflushedBytes ? output.UnflushedBytes : 0;
         Task flushing = output.FlushAsync(cancellation).AsTask();
         using Reservation? held = flushing.IsCompleted || size <= GrpcStreamBase.SmallResponse ? null : ReserveOutput();

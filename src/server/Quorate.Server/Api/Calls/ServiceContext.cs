@@ -163,7 +163,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
         if (!AcceptsCertified(name))
         {
-            // The user may just have been added at another member.
+            // The user may just have been added through another member, so catch up before refusing the certificate.
             await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
             if (!AcceptsCertified(name))
             {
@@ -325,7 +325,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             throw EtcdErrors.NoSpace;
         }
 
-        // The applier would refuse the request too, but only after it has taken space in the log.
+        // Refuse early while the disk is full. The applier would refuse the request too, but only after it had taken space in the
+        // log.
         if (cost > 0 && member.Options.Disk is { HasSpace: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;

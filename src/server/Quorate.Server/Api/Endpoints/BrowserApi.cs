@@ -30,7 +30,7 @@ internal sealed class BrowserApi
         _timeline = new MemberTimeline(services.Member);
     }
 
-    /// <summary>Null if the server was started with --console=false.</summary>
+    /// <summary>Creates the routes; returns null if the server was started with --console=false.</summary>
     public static BrowserApi? Create(ServiceContext services, GrpcDispatcher dispatcher) =>
         services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services, dispatcher);
 

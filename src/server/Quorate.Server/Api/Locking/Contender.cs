@@ -83,7 +83,7 @@ internal sealed class Contender
         }
         catch (EtcdException refusal) when (refusal.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty)
         {
-            // This member may lag behind a change that allows the call.
+            // This member may not yet have applied a change that allows the call, so catch up and check again.
             await _services.ReadBarrierAsync(_call.CancellationToken).ConfigureAwait(false);
             return await CheckAsync().ConfigureAwait(false);
         }

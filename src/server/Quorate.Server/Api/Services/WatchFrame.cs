@@ -37,7 +37,9 @@ internal sealed class WatchFrame(IMember member, WatchOutput output, PreviousPai
     private const byte PairTag = 0x12;
     private const byte PreviousTag = 0x1a;
 
-    /// <summary>In bytes: the prefix of the message, or the tags and lengths before a pair.</summary>
+    /// <summary>
+    /// The size in bytes of the buffer for gRPC's message prefix, or for the tags and lengths that precede a pair.
+    /// </summary>
     private const int RoomForTags = 32;
 
     private readonly HeaderEncoding _header = new(member, output.Revision);

@@ -86,7 +86,8 @@ internal sealed class TenantLimits
         var claims = new LimitReservation[limits.Count];
         if (limits.Exists(static limit => limit.IsUnknown) || TryReserve(request, limits, claims, out _) is not null)
         {
-            // The use of a prefix may not be measured yet, or a compaction may have made room.
+            // Bring the limits up to date before refusing: the use of a prefix may not have been measured yet, or a compaction
+            // may have made room.
             foreach (ActiveLimit limit in limits)
             {
                 await limit.RefreshAsync().WaitAsync(cancellation).ConfigureAwait(false);
@@ -112,7 +113,8 @@ internal sealed class TenantLimits
             }
             else
             {
-                // The write has timed out or was cancelled, but it may be in the log.
+                // The write has timed out or was cancelled, but it may be in the log and be applied later, so its reservation
+                // stays.
                 _uncertain.Add(claims);
             }
 
