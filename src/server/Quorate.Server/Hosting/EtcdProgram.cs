@@ -91,7 +91,8 @@ public static partial class EtcdProgram
         using var log = EtcdLog.Open(options);
         try
         {
-            // Without the log: the server validates again when it starts, and logs the warnings then.
+            // Validate without passing the log. The server validates again when it starts, and the warnings would be logged
+            // twice.
             options.Validate();
         }
         catch (OptionsException error)
@@ -132,7 +133,8 @@ public static partial class EtcdProgram
 
         using var signals = new StopSignals(HandleSignal);
 
-        // Otherwise `systemctl start` would block until `etcdctl cluster init`, which comes after it.
+        // Tell systemd that the service is ready as soon as the member begins to wait for its cluster. Otherwise systemctl start
+        // would block until etcdctl cluster init, which the operator runs only afterwards.
         var starter = new EtcdServerStarter(options, log) { Waiting = () => InitDaemon.Notify(log) };
         int? exitCode = null;
         while (exitCode is null)
@@ -167,7 +169,8 @@ public static partial class EtcdProgram
         }
         catch (MemberRemovedException)
         {
-            // A service manager must not start it again. For systemd, an exit before the notification is a failure, even with 0.
+            // The member was removed, so a service manager must not start it again. Notify systemd first, because it takes an
+            // exit before the notification for a failure, even with the code 0.
             InitDaemon.Notify(log);
             return 0;
         }
@@ -239,7 +242,7 @@ public static partial class EtcdProgram
             BootstrapException refusal => refusal.Advice,
             RaftFatalException { LogLacksEntries: true } => Replacement,
 
-            // The member has failed before the end of the start.
+            // If the member fails before its start has finished, the same error arrives wrapped in an IOException.
             IOException { InnerException: RaftFatalException { LogLacksEntries: true } } => Replacement,
             _ => null,
         };

@@ -24,7 +24,10 @@ namespace Quorate.Server.Hosting;
 public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
-    /// <param name="seated">For a spare, completes when it votes. Until then it may return to waiting, and serves nobody.</param>
+    /// <param name="seated">
+    /// For a spare, completes when it has become a voter. Until then it may discard its data and go back to waiting, so it serves
+    /// no clients.
+    /// </param>
     internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, WaitingPorts waiting, TlsSettings tls,
         OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
     {
@@ -38,7 +41,8 @@ public sealed partial class EtcdServer
         Func<Task> serveClients;
         try
         {
-            // Prepare the client listeners while the peer listeners start: each takes as long as everything before.
+            // Prepare the client listeners while the peer listeners start, because each of the two takes about as long as the
+            // whole start up to here.
             serveClients = PrepareClients(listeners, tls);
         }
         finally
@@ -72,7 +76,10 @@ public sealed partial class EtcdServer
         await serveClients().ConfigureAwait(false);
     }
 
-    /// <summary>A member whose writes wait for free space cannot become ready. It still serves what it has.</summary>
+    /// <summary>
+    /// Waits until the member is ready or, after a restart, until it finds that its disk is full. Becoming ready needs a write,
+    /// so such a member never would, but it can still serve the data that it has.
+    /// </summary>
     private async Task WaitUntilReadyOrOutOfSpaceAsync()
     {
         while (!_member.IsReady && !_member.Ending.IsCancellationRequested

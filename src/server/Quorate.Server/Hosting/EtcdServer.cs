@@ -160,7 +160,10 @@ public sealed partial class EtcdServer : IAsyncDisposable
 
     public ValueTask DisposeAsync() => new(StopAsync());
 
-    /// <summary>After the end, deletes the data of a voter that has handed its seat over. Returns whether it has.</summary>
+    /// <summary>
+    /// Call it after the member has stopped. If the member has handed its place as a voter over to a spare, this deletes its data
+    /// and returns true.
+    /// </summary>
     internal bool DiscardIfHandedOver() => _member.HasHandedOver && Joiner.DiscardIfSpent(_member) != 0;
 
     /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>

@@ -30,7 +30,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
     private readonly ProcessState _run = new(TimeProvider.System);
 
-    /// <summary>The flags with the addresses and ports that an earlier attempt has chosen.</summary>
+    /// <summary>
+    /// With --join, the flags including the addresses and ports that an earlier attempt has chosen, so that a repeated start uses
+    /// the same ones; otherwise null.
+    /// </summary>
     private EtcdOptions? _completed;
 
     /// <inheritdoc cref="Joiner.SpentId"/>
@@ -80,7 +83,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         }
         catch (DataAppearedException)
         {
-            // If the files are gone, the next attempt at a copy may begin at any moment.
+            // If the new files are a complete data directory, the next attempt starts from them. Otherwise keep watching the
+            // directory as an empty one: the files may have vanished after a failed copy, and the next copy may begin at any
+            // moment.
             _empty = _empty is { IsComplete: false } ? _empty : null;
             log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
             return null;
@@ -129,7 +134,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     }
 
     /// <summary>Starts the member, and then its listeners.</summary>
-    /// <returns>Null if the member has joined under an id whose data it has lost, and needs another start.</returns>
+    /// <returns>
+    /// Null if the member has discarded its data and must start again: it has joined under an id whose earlier data it has lost,
+    /// or it is a spare that the cluster does not need.
+    /// </returns>
     private async Task<EtcdServer?> StartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
     {
         var guard = new PeerTlsGuard(flags);
@@ -174,7 +182,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         var server = new EtcdServer(member, options, log, _audit);
 
-        // The server closes the audit log from now on.
+        // The server now owns the audit log and will close it, and the data directory is no longer empty.
         (_audit, _empty) = (null, null);
         try
         {

@@ -4,15 +4,21 @@ using Quorate.Diagnostics.Supervision;
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// Gives back the memory that only the start or a burst of requests needed. The garbage collector is tuned for a heavy load, and
-/// would let a quiet process fill the whole young generation.
+/// Returns to the operating system the memory that only the start or a burst of requests needed. The garbage collector is tuned
+/// for a heavy load, and would otherwise let even a quiet process fill its whole young generation with garbage.
 /// </summary>
 internal static class IdleMemory
 {
-    /// <summary>In bytes. Beyond it, the collection would delay requests, and the gain would not matter.</summary>
+    /// <summary>
+    /// The largest managed heap that is compacted while the member is idle, in bytes. For a larger one, the pause would delay
+    /// requests, and the gain would be small in comparison.
+    /// </summary>
     private const long MostManaged = 64 << 20;
 
-    /// <summary>The same while requests arrive. Compacting this much takes about as long as a slow sync.</summary>
+    /// <summary>
+    /// The largest managed heap that is compacted while requests still arrive, in bytes. Compacting this much takes about as long
+    /// as a slow disk sync.
+    /// </summary>
     private const long MostManagedInUse = 24 << 20;
 
     /// <summary>A member that allocates fewer bytes per round counts as idle.</summary>
@@ -21,7 +27,7 @@ internal static class IdleMemory
     /// <summary>A member that allocates fewer bytes per round counts as quiet.</summary>
     private const long QuietAllocations = 24 << 20;
 
-    /// <summary>The young generation of a quiet member, in bytes.</summary>
+    /// <summary>In a quiet member, the young generation is collected once it has this many bytes.</summary>
     private const long QuietGarbage = 3 << 20;
 
     /// <summary>The least growth that is worth a full collection, in bytes.</summary>
@@ -29,12 +35,15 @@ internal static class IdleMemory
 
     private const int TicksPerRound = 5;
 
-    /// <summary>A load that keeps regrowing the heap is interrupted at most once in this many rounds.</summary>
+    /// <summary>
+    /// While requests arrive, the heap is compacted at most once in this many rounds, so that a load that keeps regrowing it is
+    /// not paused again and again.
+    /// </summary>
     private const int QuietRounds = 12;
 
     private static readonly TimeSpan s_tick = TimeSpan.FromSeconds(2);
 
-    /// <summary>Releases once after the start, then whenever the process has grown and is quiet.</summary>
+    /// <summary>Releases memory once after the start, and then whenever the heap has grown and the process is quiet.</summary>
     public static async Task ReleaseAsync(CancellationToken stop)
     {
         await Task.Delay(s_tick, stop).ConfigureAwait(false);
@@ -62,7 +71,8 @@ internal static class IdleMemory
     {
         if (GC.GetTotalMemory(forceFullCollection: false) > MostManagedInUse)
         {
-            // A collection in the background shows how much is alive without stopping anything.
+            // The heap's size includes garbage. A background collection first shows how much of it is alive, without pausing the
+            // process.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Forced, blocking: false);
             await Task.Delay(s_tick, stop).ConfigureAwait(false);
         }
@@ -70,7 +80,10 @@ internal static class IdleMemory
         return Compact(limit);
     }
 
-    /// <summary>For one round, collects young garbage that has lain for a tick. Returns the bytes that were allocated.</summary>
+    /// <summary>
+    /// Runs for one round, and collects the young generations after each tick in which garbage has accumulated and the runtime
+    /// did not collect by itself. Returns the bytes that were allocated during the round.
+    /// </summary>
     private static async Task<long> CollectYoungAsync(CancellationToken stop)
     {
         long start = GC.GetTotalAllocatedBytes();
@@ -82,7 +95,7 @@ internal static class IdleMemory
             long young = GC.GetTotalMemory(forceFullCollection: false) - (last.HeapSizeBytes - last.FragmentedBytes);
             if (GC.CollectionCount(0) == collections && young >= QuietGarbage)
             {
-                // Log entries and batches survive one collection, and would pile up in the middle generation.
+                // Include generation 1, because log entries and batches survive one collection, and would pile up there.
                 GC.Collect(1);
             }
         }
@@ -103,7 +116,10 @@ internal static class IdleMemory
         return isSmall ? GC.GetGCMemoryInfo().HeapSizeBytes : Committed;
     }
 
-    /// <summary>glibc keeps what OpenSSL has freed after its handshakes. Other C libraries lack the function.</summary>
+    /// <summary>
+    /// Makes glibc return freed memory, such as OpenSSL's after its handshakes, which it would otherwise keep. Other C libraries
+    /// lack this function.
+    /// </summary>
     private static unsafe void TrimNativeHeap()
     {
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out nint trim))

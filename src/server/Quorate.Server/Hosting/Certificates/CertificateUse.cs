@@ -6,7 +6,10 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Certificates;
 
-/// <summary>One role in which a member presents a certificate and verifies those of others. One task inspects it.</summary>
+/// <summary>
+/// The certificate that a member presents, and the CAs with which it verifies others, in one role such as "peer" or "server". It
+/// is not thread-safe: only one task inspects it.
+/// </summary>
 /// <param name="name">A label for metrics.</param>
 /// <param name="own">Null if the member presents no certificate in this role.</param>
 internal sealed class CertificateUse(string name, ICertificateSource? own, string certFile, CertificateTrust trust, string caFile)
@@ -28,7 +31,10 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
     public static CertificateUse OfServer(string name, TlsFiles tls) =>
         new(name, tls.Own, tls.CertFile, tls.Trust, tls.TrustedCaFile) { IsGenerated = tls.IsGenerated };
 
-    /// <summary>Reads the files. Each problem is a sentence without its subject, the member.</summary>
+    /// <summary>
+    /// Reads the files, and returns the certificates in use and their problems. Each problem is the rest of a sentence that the
+    /// caller begins with the member's name.
+    /// </summary>
     public (UsedCertificate[] Used, string[] Problems) Inspect(DateTimeOffset now)
     {
         SslStreamCertificateContext? context = own?.Read();
@@ -40,7 +46,9 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
         List<string> problems = [.. new[] { own?.Error, trust.Error }.OfType<IOException>()
             .Select(error => $"keeps using the earlier content of a file, so repair it before a restart: {error.Message}")];
 
-        // Only peers have to trust certificates like their own. Some setups never do, so only a change counts.
+        // Peers usually have certificates from the same CA, so a CA file that does not verify the member's own certificate
+        // suggests that it will refuse its peers. Some setups are like that on purpose, so this is reported only if the file did
+        // verify it earlier. It does not apply to the client port.
         _hadValidPath |= hasValidPath && name == "peer";
         if (chain is [var leaf, ..] && leaf.NotBefore > now)
         {
@@ -61,10 +69,15 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
             own is RenewingCertificate ? expiry with { Warning = expiry.End } : expiry, !IsGenerated, Remedy);
     }
 
-    /// <summary>A CA renewed with the same key counts once. Chains often end with a needless cross certificate.</summary>
+    /// <summary>
+    /// Lists the CAs whose expiry matters: those in the member's own chain, and the trusted ones in use. A CA that was renewed
+    /// with the same key is listed once, with its latest expiry. Within the chain only the leaf's issuer can be essential,
+    /// because chains often end with a cross certificate that nobody needs.
+    /// </summary>
     private IEnumerable<UsedCertificate> DescribeCas(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath)
     {
-        // Clients may have moved from one CA of a bundle to a later one.
+        // A trusted CA counts as essential only if it has issued part of the member's chain, or is the last of the used ones to
+        // expire. Clients may have moved on from an earlier CA of the bundle.
         X509Certificate2[] used = [.. FindAnchors(chain, anchors, hasValidPath)];
         return chain.Skip(1).Select(ca => (Ca: ca, File: certFile, IsEssential: ca.Subject == chain[0].Issuer))
             .Concat(used.Select(ca => (Ca: ca, File: caFile,
@@ -74,7 +87,10 @@ internal sealed class CertificateUse(string name, ICertificateSource? own, strin
                 CertificateExpiry.Of(each.Ca, isCa: true), each.IsEssential && !hasValidPath, Remedy));
     }
 
-    /// <summary>A bundle may have a hundred CAs, of which some have always expired. Only those in use matter.</summary>
+    /// <summary>
+    /// Returns the trusted CAs that are actually in use. A bundle may have a hundred CAs, of which some have always expired, and
+    /// warning about those would be noise.
+    /// </summary>
     private IEnumerable<X509Certificate2> FindAnchors(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath)
     {
         if (own is RenewingCertificate renewing)

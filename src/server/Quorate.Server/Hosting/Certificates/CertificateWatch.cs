@@ -42,7 +42,7 @@ internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateU
             .DistinctBy(each => (each.Subject, each.Use))];
         string[] problems = [.. found.SelectMany(each => each.Problems)];
 
-        // A file that is just being rewritten is invalid only for a moment.
+        // Report only problems that the previous check found too, because a file that is being rewritten is invalid for a moment.
         IEnumerable<Concern> lasting = problems.Intersect(_problems)
             .Select(problem => new Concern(ConcernKind.TlsFileInvalid, member.Id, $"{member.Options.Name} {problem}"));
         member.Findings.Report("certificates",

@@ -14,18 +14,20 @@ internal static class InitialAuthentication
 
     public static async Task EnableAsync(Member member)
     {
-        // A cluster that has ever stored a key has clients, which this would lock out.
+        // Do this only while no key was ever written. A cluster that has stored keys has clients, which enabling authentication
+        // would lock out.
         while (!member.Auth.IsEnabled && member.Keyspace.Revision <= 1 && !member.Ending.IsCancellationRequested)
         {
             try
             {
-                // Until the member is ready, its state may be older than the cluster's.
+                // Wait until the member is ready before choosing a step, because until then its state may be older than the
+                // cluster's.
                 await (member.IsReady ? member.ProposeAsync(NextStep(member.Auth.View), member.Ending).AsTask()
                     : member.Ready.WaitAsync(member.Ending)).ConfigureAwait(false);
             }
             catch (Exception error) when (error is EtcdException or OperationCanceledException)
             {
-                // Another member was faster, or the leader has changed.
+                // Another member has already done this step, or the leader has changed. Look at the state again.
                 await Task.Delay(s_retryPause).ConfigureAwait(false);
             }
         }

@@ -12,7 +12,9 @@ namespace Quorate.Server.Hosting.Certificates;
 internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, TlsConnections peers,
     TlsConnections clients, EtcdLog log)
 {
-    /// <summary>The report of a member has to fit into an HTTP header.</summary>
+    /// <summary>
+    /// The most callers that a report names. The limit is low because a member's report has to fit into an HTTP header.
+    /// </summary>
     private const int MaxCallers = 4;
 
     private ClusterSecret? _last;
@@ -57,7 +59,8 @@ internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFil
 
     private IEnumerable<Concern> FindGaps()
     {
-        // A new cluster enables authentication just after it has become ready.
+        // Use the readiness from the previous check. A new cluster enables authentication just after it has become ready, and
+        // should not be reported as unprotected in that moment.
         bool isServing = _wasReady;
         _wasReady = member.IsReady;
         if (flags.AllowsHttp.Value)

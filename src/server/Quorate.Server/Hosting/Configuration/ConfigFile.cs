@@ -57,14 +57,16 @@ internal sealed class ConfigFile
         }
         catch (YamlException error)
         {
-            // The parser reports a position after the line that it could not read.
+            // The usual cause is a line that is indented with a tab. Look for one, because the parser reports a position after
+            // the line that it could not read.
             int tab = Array.FindIndex(text.Split('\n'), line => line.TrimStart(' ').StartsWith('\t') && line.Trim().Length > 0);
             throw tab >= 0
                 ? ErrorAt(tab + 1, "the line begins with a tab, but YAML requires spaces")
                 : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"invalid YAML: {error.Message}");
         }
 
-        // Ignoring a cluster secret that is empty, misspelt or misplaced would start an open member.
+        // Other unknown keys only cause a warning. But if a cluster secret is empty, misspelt or in the wrong section, ignoring
+        // it would start the member without TLS and authentication, so that is an error.
         string secret = s_flags.Security.Secret.File.Name;
         return _secretLine is { } mention && _result.Values.GetValueOrDefault(secret, "").Length == 0
             ? throw ErrorAt(mention, $"this secret would be ignored; write \"{secret}: PATH\" at the top of the file")
@@ -145,7 +147,10 @@ internal sealed class ConfigFile
         return null;
     }
 
-    /// <summary>Warns of a key that has no effect. If it should have protected the server, that may leave it open.</summary>
+    /// <summary>
+    /// Warns of a key that has no effect, with a hint if a similar one exists. The warning matters because a misspelt security
+    /// setting would otherwise leave the server unprotected without any sign.
+    /// </summary>
     private void WarnOfUnusedKey(string key, int line)
     {
         (string, object?)[] fields = [("path", _path), ("line", line), ("key", key)];
@@ -247,7 +252,9 @@ internal sealed class ConfigFile
 
     private static bool Is(FlagDefinition definition, params Flag[] flags) => flags.Any(flag => flag.Name == definition.Name);
 
-    /// <summary>Whether etcd takes this text in a file for a missing value.</summary>
+    /// <summary>
+    /// Whether etcd treats this text in a configuration file as if the key were missing, and so uses the default.
+    /// </summary>
     private static bool MeansDefault(FlagDefinition flag, string text) => text switch
     {
         "" => Is(flag, s_flags.Clustering.InitialClusterState, s_flags.Security.Cors, s_flags.Security.HostWhitelist),

@@ -51,7 +51,10 @@ internal sealed record OldFlag
     /// <summary>Whether a flag without an effect is followed by a value, which a boolean is not.</summary>
     public bool TakesValue => Name is not ("enable-v2" or "debug");
 
-    /// <summary>False for values that ask for the v2 proxy or v2 discovery. Ignoring them would start a new cluster.</summary>
+    /// <summary>
+    /// Whether the old flag can be accepted with this value. It cannot if the value asks for the v2 proxy or v2 discovery:
+    /// ignoring that would make the process found a new cluster, instead of using the existing one.
+    /// </summary>
     public bool Accepts(string value) => value.Length == 0 || (Name == "proxy" ? value == "off" : Name != "discovery");
 
     public string Warning(string value)

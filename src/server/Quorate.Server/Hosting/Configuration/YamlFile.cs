@@ -44,7 +44,7 @@ internal sealed class YamlFile
         }
         catch (Exception error) when (error is YamlException or InvalidOperationException)
         {
-            // etcd does not read this far, so a malformed rest must not stop the start.
+            // etcd never reads beyond the first document, so a malformed later one must not stop the start either.
             ignored(new YamlValue.Scalar("", IsPlain: false) { Line = (int)(_parser.Current?.End.Line ?? 0) });
         }
     }

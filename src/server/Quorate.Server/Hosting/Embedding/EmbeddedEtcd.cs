@@ -34,7 +34,7 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
         {
             Task<EtcdServer> starting = BindPorts();
 
-            // Without URLs, the start has failed, and this throws its error.
+            // If no URLs were reported, the start has failed before it bound the ports, and GetResult throws its error.
             return _clientUrls ?? starting.GetAwaiter().GetResult().ClientUrls;
         }
     }
@@ -62,7 +62,7 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
         await _cancelled.CancelAsync().ConfigureAwait(false);
         if (_starting is { } starting)
         {
-            // The error of a start has gone to those who waited for it.
+            // Ignore an error of the start here. It has already been thrown to those who waited for the start.
             await ((Task)starting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (starting.IsCompletedSuccessfully)
             {

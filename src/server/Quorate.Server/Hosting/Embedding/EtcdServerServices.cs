@@ -15,7 +15,9 @@ public static class EtcdServerServices
         Action<EtcdServerOptions>? configure = null) =>
         services.AddEtcdServer((options, _) => configure?.Invoke(options));
 
-    /// <summary>The same for options that depend on other services, such as the configuration.</summary>
+    /// <summary>
+    /// Adds a member like the other overload, with options that depend on other services, such as the configuration.
+    /// </summary>
     public static IServiceCollection AddEtcdServer(this IServiceCollection services,
         Action<EtcdServerOptions, IServiceProvider> configure) =>
         services.AddSingleton(provider =>

@@ -9,7 +9,10 @@ namespace Quorate.Server.Hosting.Flags;
 /// <param name="declared">Receives the definitions.</param>
 internal sealed class FlagReader(string group, IReadOnlyDictionary<string, string> values, List<FlagDefinition> declared)
 {
-    /// <summary>The key of a flag that a configuration file cannot set. Without any key, a file uses the flag's name.</summary>
+    /// <summary>
+    /// Passed as the file key of a flag that a configuration file cannot set. If no key is passed at all, the file uses the
+    /// flag's name.
+    /// </summary>
     public const string NoKey = "";
 
     public Flag<string> Text(string name, string defaultValue, string help, string? key = null,

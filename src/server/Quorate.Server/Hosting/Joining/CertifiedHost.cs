@@ -4,7 +4,9 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Joining;
 
-/// <summary>Matches the host that a member announces with the names in its certificate.</summary>
+/// <summary>
+/// Chooses and checks the host name that a member announces, so that it matches a name in the member's certificate.
+/// </summary>
 internal static class CertifiedHost
 {
     /// <summary>
@@ -16,11 +18,12 @@ internal static class CertifiedHost
     public static async Task<string?> ChooseAsync(CertificateNames certificate, IPAddress address, IReadOnlyList<string> joined,
         string? last, Func<string, Task<IPAddress[]>> resolve, Func<IPAddress, bool> isLocal)
     {
-        // Other hosts may not know a name without a domain.
+        // Prefer fully qualified names, because other hosts may be unable to resolve a name without a domain.
         string[] own = [.. certificate.Names.Select(name => name.Replace("*", Environment.MachineName)).Except(joined)
             .OrderByDescending(name => name.Contains('.'))];
 
-        // A single name in --join may stand for all members, although only this one has an address yet. So it comes last.
+        // If --join has only one name, try it last. It may be a name for all members, which resolves to this host alone only
+        // because the others have no address yet.
         IEnumerable<string> names = joined.Count > 1 ? joined.Concat(own) : own.Concat(joined);
         foreach (string name in names.Prepend(last).OfType<string>().Distinct().Where(certificate.Match))
         {
@@ -32,7 +35,8 @@ internal static class CertifiedHost
             }
         }
 
-        // The name of a new host may appear late. A certificate for just one of the listed members says which one this is.
+        // No name resolves to this host, but a new host's name may appear in DNS late. If the certificate covers exactly one of
+        // several names in --join, and that name does not resolve yet, it must be this member's.
         return last is null && joined.Count > 1 && joined.Where(certificate.Match).ToArray() is [string only]
             && await resolve(only).ConfigureAwait(false) is [] ? only : null;
     }

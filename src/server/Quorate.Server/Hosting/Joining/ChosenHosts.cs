@@ -3,8 +3,11 @@ using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Hosting.Joining;
 
-/// <summary>What a member with --join has chosen for its URLs. It is stored for a restart at which DNS fails.</summary>
-/// <param name="Address">Null if the flags left no address open.</param>
+/// <summary>
+/// The address and the names that a member with --join has chosen for its URLs. They are stored, so that it can restart with the
+/// same URLs while DNS is down.
+/// </summary>
+/// <param name="Address">The chosen address of this host; null if the flags made a choice unnecessary.</param>
 /// <param name="Names">The names of its certificates that it announces.</param>
 internal sealed record ChosenHosts(IPAddress? Address, IReadOnlyList<(IPEndPoint Listener, string Name)> Names)
 {

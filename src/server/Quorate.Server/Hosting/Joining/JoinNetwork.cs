@@ -26,7 +26,10 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>A little longer than a member waits for a commit by default.</summary>
+    /// <summary>
+    /// The time limit for a change of membership. It is a little longer than a member waits for a commit by default, so that the
+    /// member's own answer arrives first.
+    /// </summary>
     private static readonly TimeSpan s_changeTimeout = TimeSpan.FromSeconds(10);
 
     private readonly JoinFlags _flags;
@@ -35,7 +38,10 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly bool _allowsPlainLogin;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
-    /// <summary>The endpoints at which a member was last seen waiting. With TLS, it would log each attempt at gRPC.</summary>
+    /// <summary>
+    /// The endpoints whose member was last seen waiting for its cluster. They are asked over HTTP/1.1 before gRPC is tried again,
+    /// because with TLS a waiting member would log every refused gRPC attempt.
+    /// </summary>
     private readonly ConcurrentDictionary<JoinEndpoint, bool> _waiting = new();
 
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
@@ -67,7 +73,10 @@ internal sealed class JoinNetwork : IJoinNetwork
         IPAddress.TryParse(endpoint.Address ?? ClientEndpoint.Parse(endpoint.Url).Host, out IPAddress? address)
         && !LocalAddresses.Contains(address);
 
-    /// <summary>Like a change of the members, the list of roles needs the role root.</summary>
+    /// <summary>
+    /// Tests the credentials by listing the roles. That changes nothing, but needs the root role just as a change of membership
+    /// does.
+    /// </summary>
     public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation)
     {
         _tokens.TryRemove(endpoint, out _);
@@ -107,7 +116,8 @@ internal sealed class JoinNetwork : IJoinNetwork
 
         try
         {
-            // A member may have stopped waiting between the two requests.
+            // The endpoint answers HTTP, but not as a waiting member. It may have stopped waiting between the two requests, so
+            // try once more.
             return await read().ConfigureAwait(false);
         }
         catch (NotServedException)
@@ -241,14 +251,20 @@ internal sealed class JoinNetwork : IJoinNetwork
         || error.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNotFound
         || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
 
-    /// <summary>Members may also announce URLs without TLS. The password goes there only if --join has such a URL, too.</summary>
+    /// <summary>
+    /// Whether the password may be sent to an endpoint. Members can announce URLs without TLS, and the password goes to such a
+    /// URL only if the operator has put one without TLS into --join too.
+    /// </summary>
     private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && (_allowsPlainLogin || UsesTls(endpoint));
 
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) =>
         InvokeAsync(endpoint, (calls, options) => call(new Cluster.ClusterClient(calls), options), timeout, cancellation);
 
-    /// <summary>Logs in only if a member asks for it. So the same flags work before and after users are turned on.</summary>
+    /// <summary>
+    /// Makes a call, and logs in only if the member demands it. So the same flags work before and after authentication is
+    /// enabled.
+    /// </summary>
     private Task<T> InvokeAsync<T>(JoinEndpoint endpoint, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) => TryAsync(async limit =>
     {
@@ -264,7 +280,7 @@ internal sealed class JoinNetwork : IJoinNetwork
 
         async Task<T> SendAsync(ConnectionSettings settings)
         {
-            // Each address of a name may be another member.
+            // Connect to exactly the endpoint's address, because each address of a name may belong to a different member.
             EtcdClientOptions any = settings.ToOptions();
             await using var client = new EtcdClient(endpoint.Address is { } address
                 ? any with { Lookup = (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Parse(address)]) }

@@ -2,12 +2,18 @@ using System.Globalization;
 
 namespace Quorate.Server.Hosting.Joining;
 
-/// <summary>Remembers the ids under which peers have called a member that has no id yet. Thread-safe.</summary>
+/// <summary>
+/// Remembers the member ids to which peers have addressed their requests, while this member has no data and so does not know its
+/// id. Such a request shows that the cluster expects a member with that id at this peer URL. Thread-safe.
+/// </summary>
 internal sealed class PeerCalls(TimeProvider time)
 {
     private const int MaxIds = 16;
 
-    /// <summary>Peers call several times a second.</summary>
+    /// <summary>
+    /// How long an id is remembered. Peers call several times a second, so an id that has been absent for this long is no longer
+    /// being called.
+    /// </summary>
     private static readonly TimeSpan s_lifetime = TimeSpan.FromSeconds(3);
 
     private readonly Lock _gate = new();

@@ -15,8 +15,9 @@ using Quorate.Server.Security;
 namespace Quorate.Server.Hosting.Joining;
 
 /// <summary>
-/// Answers on the ports for clients and metrics until a member that has --join and no data can serve them: it is alive, it is not
-/// ready, and it can be asked to found a cluster. It speaks no HTTP/2, so gRPC clients choose another member.
+/// Answers on the client and metrics ports while a member with --join has no data and cannot serve them yet. It tells probes that
+/// the process is alive but not ready, and accepts the request to found a cluster. It speaks no HTTP/2, so gRPC clients choose
+/// another member.
 /// </summary>
 internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets, TlsFiles tls, EtcdLog log) : IAsyncDisposable
 {
@@ -26,7 +27,9 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     private WebApplication? _metrics;
     private EtcdUrl[] _unbound = [];
 
-    /// <summary>The loopback part of those unbound URLs that stand for all addresses.</summary>
+    /// <summary>
+    /// Listeners on 127.0.0.1 that replace the closed ones on 0.0.0.0, so that local probes and tools still reach a spare.
+    /// </summary>
     private EtcdUrl[] _standIns = [];
     private volatile bool _isSpare;
 
@@ -36,7 +39,8 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
         EtcdUrl[] outward = Outward(clientUrls);
         await ServeClientsAsync().ConfigureAwait(false);
 
-        // Go's client takes the first address of a name that accepts its connection, and would stay at a spare.
+        // While it waits as a spare, the member closes the client ports that other hosts can reach. Go's client uses the first
+        // address of a name that accepts a connection, and would otherwise get stuck at the spare.
         joiner.StandBy = async isSpare =>
         {
             _isSpare = isSpare;
@@ -64,10 +68,15 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
                 .ConfigureAwait(false);
     }
 
-    /// <summary>For a spare that has restarted during its copy, instead of <see cref="OpenAsync"/>.</summary>
+    /// <summary>
+    /// Closes the client ports that other hosts can reach. It is called instead of <see cref="OpenAsync"/> for a spare that has
+    /// restarted while it was copying the data.
+    /// </summary>
     public void Refuse(IReadOnlyList<EtcdUrl> clientUrls) => Unbind(Outward(clientUrls));
 
-    /// <summary>Leaves all ports to the member, bound again if it was a spare.</summary>
+    /// <summary>
+    /// Stops answering and leaves all ports to the member. Ports that were closed while it was a spare are bound again.
+    /// </summary>
     public async Task HandOverAsync()
     {
         await DisposeAsync().ConfigureAwait(false);
@@ -89,7 +98,10 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     private static bool IsEverywhere(EtcdUrl url) =>
         BoundSockets.PlaceOf(url) is IPEndPoint place && place.Address.Equals(BoundSockets.Everywhere);
 
-    /// <summary>Makes these ports refuse connections, and no others.</summary>
+    /// <summary>
+    /// Closes the listening sockets of exactly these URLs, so that they refuse connections, and binds again those that an earlier
+    /// call has closed.
+    /// </summary>
     private void Unbind(EtcdUrl[] urls)
     {
         Release(_standIns);
@@ -151,7 +163,8 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
     /// <summary><see cref="WaitingMember.Path"/> describes the requests and their answers.</summary>
     private async Task<(int Status, string Text)> DecideAsync(HttpRequest request, Joiner joiner)
     {
-        // Browsers send this header with every POST, also from a page whose name leads to this host.
+        // Refuse browsers, so that a web page cannot found a cluster. They send an Origin header with every POST, even from a
+        // page whose host name an attacker has pointed at this host.
         if (request.Headers.Origin.Count > 0)
         {
             return (StatusCodes.Status403Forbidden, "pages in a browser cannot initialize a cluster");

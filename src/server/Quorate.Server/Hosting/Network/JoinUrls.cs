@@ -33,7 +33,7 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
     {
         SecurityFlags security = options.Security;
 
-        // A member must not offer the data of a cluster that has TLS without it.
+        // If the --join URLs use TLS, this member's client port must too, or it would expose the cluster's data in plain text.
         bool clientsUseTls = security.CertFile.Value.Length > 0 || security.AutoTls.Value
             || options.UrlsToJoin.Any(url => url.IsTls);
         bool peersUseTls = security.PeerCertFile.Value.Length > 0 || security.PeerAutoTls.Value;
@@ -94,7 +94,9 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
 
         var place = new IPEndPoint(IsEverywhere(listener) ? chosen! : address, listener.Port);
 
-        // With port 0, the URL is completed later by its text. A missing file is reported when the port is bound.
+        // Look for a name in the certificate, except in two cases. With port 0, the announced URL must stay equal to the
+        // listener's, because the chosen port is later filled in by comparing their texts. And a missing certificate file is
+        // reported later, when the port is bound.
         if (listener is { IsTls: true, Port: not 0 } && File.Exists(certFile)
             && await FindNameAsync(place, certFile, isForPeers, cancellation).ConfigureAwait(false) is { } name)
         {
@@ -123,7 +125,8 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 host => Resolve(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false);
             if ((name ?? last) is null)
             {
-                // It is no error: clients may expect another name, such as that of a load balancer.
+                // This is only a warning, because clients may verify the certificate against another name, such as that of a load
+                // balancer.
                 log.Warn("the certificate covers neither the announced address nor a name that resolves to this host",
                     ("cert-file", certFile), ("address", place.ToString()), ("names", certificate.Names));
             }
@@ -133,7 +136,9 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 return name ?? last;
             }
 
-            // At a new address, this may be a copy of a running member. With the same peer URL, it would not be noticed.
+            // The member has a new address, but the name from its last start does not resolve to it. This process may be a copy
+            // of a member that still runs at the old address. If it announced the same peer URL, the cluster could not tell the
+            // two apart, so wait until DNS confirms the move.
             await PauseAsync(tries, "waiting for the name of this member to resolve to its new address", cancellation,
                 ("cause", $"{last} does not resolve to {place.Address} alone, and {certFile} does not cover that address"),
                 ("remedy", "update DNS or the certificate, or set --initial-advertise-peer-urls")).ConfigureAwait(false);
@@ -158,7 +163,10 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
 
     private static bool IsEverywhere(EtcdUrl url) => url.Host is "0.0.0.0" or "::";
 
-    /// <summary>A host name cannot be bound, and its address may change.</summary>
+    /// <summary>
+    /// Returns the URL to listen on for an advertised one. A host name is replaced by 0.0.0.0, because a name cannot be bound,
+    /// and its address may change.
+    /// </summary>
     private static string ListenUrlOf(EtcdUrl url) =>
         url.IsUnix || url.Host == "localhost" || IPAddress.TryParse(url.Host, out _) ? url.Text
             : $"{url.Scheme}://0.0.0.0:{url.Port}";
@@ -183,7 +191,8 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
                 reachesAll &= sources.Count > before;
             }
 
-            // Some systems give their own name a loopback address, and know it before the names of other hosts.
+            // Prefer an address that other hosts can reach. Accept a loopback address only if every --join URL has a route: some
+            // systems resolve their own name to loopback, and know it before DNS has the names of the other hosts.
             IPAddress? routable = sources.Where(each => !IPAddress.IsLoopback(each) && !each.IsIPv6LinkLocal)
                 .MinBy(each => (int)each.AddressFamily);
             if ((routable ?? (reachesAll ? sources[0] : null)) is { } source)

@@ -4,9 +4,10 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Hosting.Network;
 
 /// <summary>
-/// Refuses a start at which lost settings would open the peer port. A stored https URL beside an http listener is not enough
-/// evidence: etcd allows it, for example behind a proxy that ends TLS. So the last start must have had a cluster secret, or
-/// --join must have chosen the listener.
+/// Refuses to start a member whose peer port would be unprotected because its TLS settings were lost. It is not enough evidence
+/// that the cluster knows the member by an https URL while it listens with http: etcd allows that, for example behind a proxy
+/// that terminates TLS. So the start is refused only if, in addition, the last start had a cluster secret, or the listener was
+/// chosen by --join and not by the operator.
 /// </summary>
 /// <param name="given">The flags before any URL was chosen.</param>
 internal sealed class PeerTlsGuard(EtcdOptions given)

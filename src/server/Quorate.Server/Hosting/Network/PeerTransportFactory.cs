@@ -14,7 +14,10 @@ namespace Quorate.Server.Hosting.Network;
 /// <summary>Creates the transport for connections to other members.</summary>
 internal static class PeerTransportFactory
 {
-    /// <summary>A busy member needs longer for a TLS handshake than its system does to accept (spec 04 §2).</summary>
+    /// <summary>
+    /// The extra time for the TLS handshake with a peer. The operating system accepts a connection at once, but the handshake
+    /// needs the member itself, which may be busy (spec 04 §2).
+    /// </summary>
     private static readonly TimeSpan s_handshakeTimeout = TimeSpan.FromSeconds(10);
 
     public static PeerTransport Create(TlsFiles tls, EtcdOptions options, EtcdLog log)
@@ -73,8 +76,9 @@ internal static class PeerTransportFactory
     }
 
     /// <summary>
-    /// Windows retransmits a SYN that was refused, and reports the refusal only after the last one. The failover waits for that
-    /// report. Peers redial by themselves, so they need no retransmissions (SIO_TCP_INITIAL_RTO).
+    /// Makes Windows report a refused connection at once (SIO_TCP_INITIAL_RTO). By default it retransmits the SYN several times
+    /// first, which delays the fast failover that a refusal from a stopped leader triggers. Peers reconnect by themselves, so
+    /// they need no retransmissions.
     /// </summary>
     private static void ReportRefusalAtOnce(Socket socket)
     {
@@ -86,7 +90,8 @@ internal static class PeerTransportFactory
         }
         catch (SocketException)
         {
-            // Without the option, a stopped leader is replaced after the election timeout.
+            // The option is not available. A stopped leader is then replaced only after the election timeout, which is slower but
+            // correct.
         }
     }
 }

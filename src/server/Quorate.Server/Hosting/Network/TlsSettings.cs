@@ -16,7 +16,10 @@ namespace Quorate.Server.Hosting.Network;
 /// <summary>Converts the flags into the TLS settings for clients, for peers and for --join.</summary>
 internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
 {
-    /// <summary>How long a rotation waits for a client whose last connection used the previous CA.</summary>
+    /// <summary>
+    /// How long a caller is remembered after its last connection. A rotation does not advise retiring the previous CA while a
+    /// remembered caller has used it.
+    /// </summary>
     private static readonly TimeSpan s_callerMemory = TimeSpan.FromMinutes(10);
 
     private readonly SecurityFlags _flags = options.Security;

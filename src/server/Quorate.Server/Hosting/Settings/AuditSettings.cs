@@ -38,7 +38,8 @@ internal static class AuditSettings
 
         if (error is not null)
         {
-            // The audit disks of all members fill at about the same time. That must not keep the cluster down.
+            // Start anyway after an error that may pass, such as a full disk. The audit disks of all members tend to fill at
+            // about the same time, and refusing to start would then keep the whole cluster down.
             log.Warn("cannot write the audit log", ("error", error.Message));
         }
 

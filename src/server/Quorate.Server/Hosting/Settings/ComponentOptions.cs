@@ -15,7 +15,9 @@ namespace Quorate.Server.Hosting.Settings;
 /// <summary>Converts the flags into the options of the member, its API and its background tasks.</summary>
 internal static class ComponentOptions
 {
-    /// <summary>With the allowance for its framing, a request must still fit into an array.</summary>
+    /// <summary>
+    /// The upper limit for --max-request-bytes. It leaves room for the request's framing within the largest possible array.
+    /// </summary>
     private const int LargestRequest = int.MaxValue - (1024 * 1024);
 
     public static MemberOptions ForMember(EtcdOptions options, bool isInitialized, EtcdLog log) => new()
@@ -139,7 +141,8 @@ internal static class ComponentOptions
 
         static string Number<T>(Flag<T> flag) => FormattableString.Invariant($"{flag.Name}={flag.Value}");
 
-        // A further listener without TLS exposes nothing if only this host can reach it.
+        // A port counts as protected even if it has an additional listener without TLS, as long as only this host can reach that
+        // listener.
         string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
             (flag.Value || caFile.Value.Length > 0 || security.Secret.IsUsed) && urls.Any(url => url.IsTls)
             && urls.All(url => url.IsTls || url.IsUnix || LoopbackUrls.AreOnLoopback([url.Text]))

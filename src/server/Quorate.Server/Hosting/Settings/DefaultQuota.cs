@@ -1,14 +1,14 @@
 namespace Quorate.Server.Hosting.Settings;
 
-/// <summary>The quota of a member that is given none.</summary>
+/// <summary>Chooses the quota for a member that has no --quota-backend-bytes.</summary>
 internal static class DefaultQuota
 {
     /// <summary>etcd's default, in bytes.</summary>
     private const long Least = 2L << 30;
 
     /// <summary>
-    /// The most that etcd recommends, in bytes. Up to there an ordinary host has the memory for the index of the smallest keys,
-    /// and the cluster can move back to etcd.
+    /// The largest quota that etcd recommends, in bytes. Up to this size, an ordinary host has enough memory for the key index
+    /// even if all keys are tiny, and the cluster can still be moved back to etcd.
     /// </summary>
     private const long Most = 8L << 30;
 
@@ -33,7 +33,7 @@ internal static class DefaultQuota
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // If the directory is of no use, the start says so.
+            // The directory cannot be inspected. If it is unusable, a later step of the start reports that properly.
             return Least;
         }
     }

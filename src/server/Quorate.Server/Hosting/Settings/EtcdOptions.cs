@@ -43,7 +43,10 @@ public sealed class EtcdOptions
     /// <summary>Messages to log once the log is open: level, message, fields.</summary>
     public IReadOnlyList<(string Level, string Message, (string Key, object? Value)[] Fields)> Notes { get; init; } = [];
 
-    /// <summary>Whether the settings come from a file. One validation rule does not apply then.</summary>
+    /// <summary>
+    /// Whether the settings come from a file. As in etcd, a file may set the URLs to listen on for clients without advertising
+    /// any.
+    /// </summary>
     public bool IsFromFile { get; init; }
 
     public FeatureGates Gates { get; }
@@ -139,7 +142,7 @@ public sealed class EtcdOptions
     {
         if (arguments.Any(Secrets.IsPem))
         {
-            // Other errors would repeat the arguments.
+            // Refuse this before parsing, because the parser's errors would quote the arguments, which may contain a private key.
             throw new OptionsException("the command line has the content of a PEM file; give the path of the file instead");
         }
 
@@ -202,7 +205,10 @@ public sealed class EtcdOptions
 
     public IReadOnlyList<string> List(string name) => FlagValues.ToList(Text(name));
 
-    /// <summary>Adds to an error where a file sets the given flags, and those that the error names as --flag.</summary>
+    /// <summary>
+    /// Appends to an error message the file and line at which the relevant flags are set: those that are passed, and those that
+    /// the message mentions as --flag.
+    /// </summary>
     internal string Locate(string error, params Flag[] flags)
     {
         IEnumerable<string> named = error.Split("--").Skip(1)
@@ -232,11 +238,17 @@ public sealed class EtcdOptions
         return isRoutable ? address : null;
     }
 
-    /// <summary>A member that was meant to have a secret must not start open.</summary>
+    /// <summary>
+    /// Throws if a cluster secret was asked for but is not in effect, because the member would then start without TLS and
+    /// authentication.
+    /// </summary>
     private EtcdOptions CheckSecret(bool isWanted, string error) =>
         isWanted && !Security.Secret.IsUsed ? throw new OptionsException(error) : this;
 
-    /// <summary>Refuses the default stage of etcd 3.5 in later versions. The version is known only at the end.</summary>
+    /// <summary>
+    /// Refuses --v2-deprecation=not-yet, which was the default of etcd 3.5, if the member emulates a later version. This cannot
+    /// be checked with the flag itself, because --compat-version is known only when all settings have been read.
+    /// </summary>
     private EtcdOptions CheckV2Stage(bool isFlag)
     {
         const string Invalid = "invalid value \"not-yet\"";

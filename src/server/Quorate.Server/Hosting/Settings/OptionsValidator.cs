@@ -127,7 +127,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         JoinFlags join = options.Join;
         if (!join.IsUsed)
         {
-            // Such a member would found a cluster of its own.
+            // An empty --join is probably a variable that was not set. Ignoring it would make the member found a cluster of its
+            // own.
             Require(!join.Endpoints.IsSet, "--join is empty; give it client URLs of the cluster");
             Require(!join.AsLearner.Value, "--join-as-learner needs --join");
             return;
@@ -178,7 +179,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         Require(mode.Value is "periodic" or "revision", $"unknown auto-compaction-mode \"{mode.Value}\"", mode);
         try
         {
-            // The value of a file is checked here, where its line is known. As in etcd, a flag fails later.
+            // A value from a file is checked here, where its line can be reported. A value from a flag fails later in the start,
+            // as it does in etcd.
             _ = CompactionRetention.Parse(mode.Value, options.IsFromFile ? retention.Value : "");
         }
         catch (FormatException error)
@@ -239,7 +241,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         (SecurityFlags tls, SecretFlags secret, JoinFlags join) = (options.Security, options.Security.Secret, options.Join);
         if (!secret.IsUsed)
         {
-            // An unset shell variable must not start an open member.
+            // An empty value is probably a shell variable that was not set. Ignoring it would start the member without TLS and
+            // authentication.
             Require(!secret.File.IsSet, "--cluster-secret is empty; give it the path of the file");
             foreach (Flag flag in (Flag[])[secret.Hosts, secret.CertLifetime, secret.AllowsHttp])
             {

@@ -8,7 +8,7 @@ namespace Quorate.Server.Hosting.Settings;
 /// <summary>The URLs of a member with a cluster secret, and the hosts for which it issues its certificates.</summary>
 internal static class SecretUrls
 {
-    /// <summary>A Kubernetes node can have thousands of addresses.</summary>
+    /// <summary>The most local addresses to put into a certificate, because a Kubernetes node can have thousands.</summary>
     private const int MaxLocalAddresses = 32;
 
     /// <summary>The URLs that need TLS. Those for metrics and probes do not.</summary>

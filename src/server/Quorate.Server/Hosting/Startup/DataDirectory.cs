@@ -91,7 +91,7 @@ internal static class DataDirectory
         }
         catch (IOException error) when (step.Length > 0 && FileErrors.IsDiskFull(error))
         {
-            // The member frees space when it opens its files.
+            // A full disk must not prevent the start, because the member can free space when it opens its files.
         }
         catch (UnauthorizedAccessException error)
         {

@@ -10,7 +10,10 @@ internal static class SettingWarnings
 {
     private const long RecommendedRequest = 10 * 1024 * 1024;
 
-    /// <summary>In bytes. Databases up to this size are measured with every operation (docs/benchmarks.md).</summary>
+    /// <summary>
+    /// The quota above which the server warns, in bytes. Every operation has been measured with databases up to this size
+    /// (docs/benchmarks.md).
+    /// </summary>
     private const long HighestQuota = 32L * 1024 * 1024 * 1024;
 
     /// <summary>Warns of a missing data directory, and of flags that are deprecated or have no effect (spec 06 §6.2).</summary>
