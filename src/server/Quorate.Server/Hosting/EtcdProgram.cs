@@ -55,6 +55,7 @@ public static partial class EtcdProgram
         }
         catch (HelpException)
         {
+            await Console.Out.WriteLineAsync(FlagHelp.Introduction).ConfigureAwait(false);
             await Console.Error.WriteLineAsync(FlagHelp.Usage).ConfigureAwait(false);
             await Console.Out.WriteAsync(FlagHelp.AllFlags()).ConfigureAwait(false);
             return 0;

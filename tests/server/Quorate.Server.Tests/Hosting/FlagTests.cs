@@ -74,6 +74,36 @@ public sealed class FlagTests : IDisposable
         Assert.Contains("--config-file", FlagHelp.Usage);
     }
 
+    [Fact]
+    public void The_introduction_of_the_help_describes_a_dozen_flags_that_exist()
+    {
+        string[] names = [.. FlagHelp.Introduction.Split("\n    --")[1..].Select(line => line.Split(' ')[0])];
+        Assert.Equal(12, names.Length);
+        Assert.All(names, name => Assert.Contains(name, ServerFlags.ByName));
+        Assert.DoesNotContain("\n  --", FlagHelp.Introduction);
+    }
+
+    /// <summary>Go etcd has no flag "console", but the specification uses that word for a log format.</summary>
+    [Fact]
+    public void Exactly_the_flags_that_the_specification_of_etcd_lacks_override_their_variables()
+    {
+        DirectoryInfo folder = new(AppContext.BaseDirectory);
+        while (!File.Exists(Path.Combine(folder.FullName, "Quorate.slnx")))
+        {
+            folder = folder.Parent ?? throw new InvalidOperationException("The tests do not run inside the repository.");
+        }
+
+        string[] quoted = File.ReadAllText(Path.Combine(folder.FullName, "spec", "06-server-operations.md")).Split('`');
+        HashSet<string> known = [.. quoted.Select(text => text.TrimStart('-').Split('=', ' ')[0]).Except(["console"])];
+        Assert.Equal(ServerFlags.All.Select(flag => flag.Name).Where(name => !known.Contains(name)),
+            ServerFlags.All.Where(flag => flag.IsOnlyInQuorate).Select(flag => flag.Name));
+    }
+
+    [Fact]
+    public void An_empty_flag_does_not_silently_discard_the_cluster_secret_of_the_environment() =>
+        Assert.StartsWith("--cluster-secret is empty", Assert.Throws<OptionsException>(() => EtcdOptions.FromCommandLine(
+            ["--cluster-secret="], new Dictionary<string, string> { ["ETCD_CLUSTER_SECRET"] = "file" })).Message);
+
     /// <summary>An ignored flag does not consume the next argument as its value.</summary>
     [Fact]
     public void Flags_that_no_longer_exist_in_etcd_are_ignored()
@@ -450,7 +480,16 @@ public sealed class FlagTests : IDisposable
             Assert.False(With("").IsSet(flag.Name));
         }
 
-        Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", $"--{flag.Name}={valid}")).Variable);
+        string argument = $"--{flag.Name}={valid}";
+        if (flag.IsOnlyInQuorate)
+        {
+            Assert.Equal(valid, With(invalid ?? "other", argument).Text(flag.Name));
+        }
+        else
+        {
+            Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", argument)).Variable);
+        }
+
         if (invalid is not null)
         {
             Assert.Equal($"invalid value \"{invalid}\" for {flag.Variable}: {error}",

@@ -7,7 +7,7 @@ internal static class EnvironmentVariables
 {
     /// <summary>Adds the values of the variables to those of the command line.</summary>
     /// <exception cref="OptionsException">A value is invalid.</exception>
-    /// <exception cref="ShadowedVariableException">The command line sets the same flag.</exception>
+    /// <exception cref="ShadowedVariableException">The command line sets the same flag, and Go etcd has that flag.</exception>
     public static void AddTo(ConfiguredValues configured, IReadOnlyDictionary<string, string> environment)
     {
         Dictionary<string, FlagDefinition> byVariable = ServerFlags.All.ToDictionary(flag => flag.Variable);
@@ -41,7 +41,12 @@ internal static class EnvironmentVariables
             }
             else if (configured.Values.ContainsKey(flag.Name))
             {
-                throw new ShadowedVariableException(variable);
+                if (!flag.IsOnlyInQuorate)
+                {
+                    throw new ShadowedVariableException(variable);
+                }
+
+                configured.Info("ignored environment variable, because its flag is given", ("variable-name", variable));
             }
             else if (value.Length > 0)
             {

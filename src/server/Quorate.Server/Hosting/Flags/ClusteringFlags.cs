@@ -22,7 +22,7 @@ internal sealed class ClusteringFlags(FlagReader flags)
         "advertise-client-urls", "http://localhost:2379",
         "URLs that clients use to reach this member.");
 
-    public JoinFlags Join { get; } = new(flags);
+    public JoinFlags Join { get; } = new(flags.OnlyInQuorate);
 
     public DiscoveryFlags Discovery { get; } = new(flags);
 
@@ -32,10 +32,10 @@ internal sealed class ClusteringFlags(FlagReader flags)
     public Flag<bool> PreVote { get; } = flags.Boolean("pre-vote", "true",
         "Use Raft's pre-vote phase, which keeps a member that rejoins the cluster from forcing a new election.");
 
-    public Flag<long> LeaderPriority { get; } = flags.Integer("leader-priority", "0",
+    public Flag<long> LeaderPriority { get; } = flags.OnlyInQuorate.Integer("leader-priority", "0",
         "The leader hands over to a voter with a higher priority that has been healthy for a minute. Only Quorate has it.");
 
-    public Flag<string> Zone { get; } = flags.Text("zone", "",
+    public Flag<string> Zone { get; } = flags.OnlyInQuorate.Text("zone", "",
         "The failure domain of this member, for 'etcdctl member status' and the choice of a spare. Only Quorate has it.");
 
     public Flag<string> AutoCompactionRetention { get; } = flags.Text("auto-compaction-retention", "0",

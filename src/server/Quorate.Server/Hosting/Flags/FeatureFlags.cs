@@ -18,12 +18,12 @@ internal sealed class FeatureFlags(FlagReader flags)
     public Flag<TimeSpan> CompactHashCheckTime { get; } = flags.Duration("compact-hash-check-time", "1m",
         "Time between checks in which the leader compares the hashes that the members computed during compaction.");
 
-    public Flag<string> DivergenceCheck { get; } = flags.Text("divergence-check", "stop",
+    public Flag<string> DivergenceCheck { get; } = flags.OnlyInQuorate.Text("divergence-check", "stop",
         "What this member does if its data differs from the data of the members that run Go etcd: 'stop' (stop serving clients "
         + "if they are a majority of all voters), 'warn' (only log the difference) or 'off'. Only Quorate has this flag.",
         validate: value => value is "stop" or "warn" or "off" ? null : "must be stop, warn or off");
 
-    public Flag<TimeSpan> DivergenceCheckTime { get; } = flags.Duration("divergence-check-time", "10s",
+    public Flag<TimeSpan> DivergenceCheckTime { get; } = flags.OnlyInQuorate.Duration("divergence-check-time", "10s",
         "Time between comparisons of this member's data with the data of the members that run Go etcd (see --divergence-check). "
         + "The time is increased for a large database. Only Quorate has this flag.");
 
@@ -51,7 +51,7 @@ internal sealed class FeatureFlags(FlagReader flags)
     public Flag<long> MaxLearners { get; } = flags.Integer("max-learners", "1",
         "Maximum number of learners (non-voting members) in the cluster. Use the same value on all members.");
 
-    public Flag<string> CompatVersion { get; } = flags.Text("compat-version", "3.7",
+    public Flag<string> CompatVersion { get; } = flags.OnlyInQuorate.Text("compat-version", "3.7",
         "The etcd version that this member reports and behaves like: 3.4, 3.5, 3.6 or 3.7. Only Quorate has this flag.",
         validate: value => value is "3.4" or "3.5" or "3.6" or "3.7" ? null : "must be one of 3.4, 3.5, 3.6, 3.7");
 }

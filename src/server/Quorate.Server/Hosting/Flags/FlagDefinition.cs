@@ -13,6 +13,9 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     /// <summary>Whether only a configuration file can set it (spec 06 §3.3).</summary>
     public bool IsFileOnly { get; init; }
 
+    /// <summary>Whether Go etcd lacks the flag. On the command line, such a flag overrides its environment variable.</summary>
+    public bool IsOnlyInQuorate { get; init; }
+
     /// <summary>What an integer flag counts, if that is a size or a time.</summary>
     public NumberUnit? Unit { get; init; }
 

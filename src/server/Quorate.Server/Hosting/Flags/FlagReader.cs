@@ -7,13 +7,17 @@ namespace Quorate.Server.Hosting.Flags;
 /// </summary>
 /// <param name="values">The configured texts by the names of their flags. They must be valid.</param>
 /// <param name="declared">Receives the definitions.</param>
-internal sealed class FlagReader(string group, IReadOnlyDictionary<string, string> values, List<FlagDefinition> declared)
+internal sealed class FlagReader(string group, IReadOnlyDictionary<string, string> values, List<FlagDefinition> declared,
+    bool isOnlyInQuorate = false)
 {
     /// <summary>
     /// Passed as the file key of a flag that a configuration file cannot set. If no key is passed at all, the file uses the
     /// flag's name.
     /// </summary>
     public const string NoKey = "";
+
+    /// <summary>Declares flags that Go etcd does not have, under the same heading.</summary>
+    public FlagReader OnlyInQuorate => new(group, values, declared, isOnlyInQuorate: true);
 
     public Flag<string> Text(string name, string defaultValue, string help, string? key = null,
         Func<string, string?>? validate = null) =>
@@ -54,7 +58,12 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
 
     private FlagDefinition Define(string name, FlagKind kind, string defaultValue, string help, string? key = null,
         Func<string, string?>? validate = null) =>
-        new(name, kind, defaultValue, group, help) { FileKey = key == NoKey ? null : key ?? name, Validate = validate };
+        new(name, kind, defaultValue, group, help)
+        {
+            FileKey = key == NoKey ? null : key ?? name,
+            Validate = validate,
+            IsOnlyInQuorate = isOnlyInQuorate,
+        };
 
     private Flag<T> Read<T>(FlagDefinition definition, Func<string, T> parse, string? zeroMeans = null)
     {

@@ -24,11 +24,11 @@ internal sealed class LoggingFlags(FlagReader flags)
         + "files to keep), localtime (local time in file names), compress (gzip old files). A maxage or maxbackups of 0 means "
         + "no limit.");
 
-    public Flag<string> AuditLog { get; } = flags.Text("audit-log", "",
+    public Flag<string> AuditLog { get; } = flags.OnlyInQuorate.Text("audit-log", "",
         "File, or 'stdout', to which this member writes a JSON line for each change and refusal that it serves: who, from "
         + "where, which keys, and the outcome. It has no values, passwords or tokens.");
 
-    public Flag<string> AuditLogRotation { get; } = flags.Text("audit-log-rotation-config-json",
+    public Flag<string> AuditLogRotation { get; } = flags.OnlyInQuorate.Text("audit-log-rotation-config-json",
         "{\"maxsize\": 100, \"maxbackups\": 10}",
         "When to rotate the audit log, and which old files to keep, in the form of --log-rotation-config-json.");
 

@@ -17,7 +17,7 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<string> WalDir { get; } = flags.Text("wal-dir", "",
         "Directory for the write-ahead log, to put it on a separate disk. If empty, the log is in the data directory.");
 
-    public Flag<bool> FenceSiblingDataDirs { get; } = flags.Boolean("fence-sibling-data-dirs", "false",
+    public Flag<bool> FenceSiblingDataDirs { get; } = flags.OnlyInQuorate.Boolean("fence-sibling-data-dirs", "false",
         "Once the member has started, keep the data directories that it used before, in the same parent directory, from starting "
         + "again. Use it only if no other member has its data there. Only Quorate has this flag.");
 
@@ -77,7 +77,7 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", NumberUnit.Bytes,
         "Maximum size of a client request, in bytes.");
 
-    public Flag<long> MemoryBytes { get; } = flags.Unsigned("memory-bytes", "0", NumberUnit.Bytes,
+    public Flag<long> MemoryBytes { get; } = flags.OnlyInQuorate.Unsigned("memory-bytes", "0", NumberUnit.Bytes,
         "Memory in bytes by which the member sizes its buffers for clients and for the log. It is not a hard limit. 0 means the "
         + "memory of the container or host. Only Quorate has this flag.");
 

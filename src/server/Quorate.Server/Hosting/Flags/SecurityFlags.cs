@@ -8,7 +8,7 @@ internal sealed class SecurityFlags(FlagReader flags)
     private const string ClientSection = "client-transport-security.";
     private const string PeerSection = "peer-transport-security.";
 
-    public SecretFlags Secret { get; } = new(flags);
+    public SecretFlags Secret { get; } = new(flags.OnlyInQuorate);
 
     public Flag<string> CertFile { get; } = flags.Text("cert-file", "",
         "Path of the TLS certificate that the server presents to clients.",
@@ -108,7 +108,7 @@ internal sealed class SecurityFlags(FlagReader flags)
     public Flag<string> TlsMaxVersion { get; } = flags.Text("tls-max-version", "",
         "Maximum TLS version: TLS1.2 or TLS1.3. If empty, it is TLS1.3.");
 
-    public Flag<string> Console { get; } = flags.Text("console", "true",
+    public Flag<string> Console { get; } = flags.OnlyInQuorate.Text("console", "true",
         "Serve the console, a web UI for the cluster, at /console/ on the client URLs: true, false or read-only.",
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 

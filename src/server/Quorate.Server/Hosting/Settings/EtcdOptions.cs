@@ -176,7 +176,8 @@ public sealed class EtcdOptions
         EnvironmentVariables.AddTo(configured, environment);
         return new EtcdOptions(configured.Values) { Notes = configured.Notes }
             .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
-            .CheckSecret(wantsSecret && !secret.IsSet, $"{secret.Definition.Variable} is empty; give it the path of the file");
+            .CheckSecret(environment.ContainsKey(secret.Definition.Variable),
+                $"{(secret.IsSet ? $"--{secret.Name}" : secret.Definition.Variable)} is empty; give it the path of the file");
     }
 
     /// <inheritdoc cref="Replication.InitialCluster.Parse"/>
