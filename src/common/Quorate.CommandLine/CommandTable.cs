@@ -17,6 +17,9 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
 
     public IReadOnlyList<T> Commands => commands;
 
+    /// <summary>The global flags that the program's help shows. The command "options" lists all of them.</summary>
+    internal IReadOnlyList<FlagSet.Flag> MostUsedFlags { get; init; } = [];
+
     public FlagSet GlobalFlags() => globals();
 
     /// <summary>Returns all flags of a command: its own and the global ones.</summary>

@@ -63,6 +63,11 @@ public static class HelpText
             {
                 text.Append(CultureInfo.InvariantCulture, $"\n{section.Title}:\n{Columns(section.Words)}");
             }
+
+            if (table.MostUsedFlags.Count > 0)
+            {
+                text.Append(CultureInfo.InvariantCulture, $"\nCommon flags:\n{Columns(table.MostUsedFlags.Select(Row))}");
+            }
         }
         else
         {
@@ -78,13 +83,12 @@ public static class HelpText
     }
 
     /// <summary>Formats flags with their types, descriptions and default values.</summary>
-    public static string Lines(IEnumerable<FlagSet.Flag> flags)
-    {
-        (string Name, string Text)[] lines = [.. flags.OrderBy(flag => flag.Name, StringComparer.Ordinal).Select(flag =>
-            ((flag.ShortName == '\0' ? "    " : $"-{flag.ShortName}, ") + $"--{flag.Name}{TypeOf(flag)}",
-                flag.Description + DefaultOf(flag)))];
-        return Columns(lines);
-    }
+    public static string Lines(IEnumerable<FlagSet.Flag> flags) =>
+        Columns(flags.OrderBy(flag => flag.Name, StringComparer.Ordinal).Select(Row));
+
+    private static (string Name, string Text) Row(FlagSet.Flag flag) =>
+        ((flag.ShortName == '\0' ? "    " : $"-{flag.ShortName}, ") + $"--{flag.Name}{TypeOf(flag)}",
+            flag.Description + DefaultOf(flag));
 
     /// <summary>Returns the manual of all commands as a Markdown page, which can be converted to a man page.</summary>
     private static string Manual<T>(CommandTable<T> table)

@@ -59,6 +59,9 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// <summary>The flags that name files with certificates and keys.</summary>
     public static readonly IReadOnlyList<FlagSet.Flag> TlsFiles = [ProfileFile, SecretFile, CaCert, Cert, Key];
 
+    /// <summary>The flags that Go's etcdctl does not have. On the command line, they override their variables.</summary>
+    public static readonly IReadOnlyList<FlagSet.Flag> OnlyInQuorate = [ProfileFile, SecretFile];
+
     private readonly CredentialFlags _names = credentials ?? Own;
     private IReadOnlyList<string>? _discovered;
     private string? _password;

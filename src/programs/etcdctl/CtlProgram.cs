@@ -83,7 +83,14 @@ internal static class CtlProgram
         ["set"] = "etcdctl put",
         ["rm"] = "etcdctl del",
         ["ls"] = "etcdctl get --prefix --keys-only",
-    });
+    })
+    {
+        MostUsedFlags =
+        [
+            ConnectionFlags.EndpointUrls, ConnectionFlags.ProfileFile, ConnectionFlags.CaCert, ConnectionFlags.Cert,
+            ConnectionFlags.Key, ConnectionFlags.User, CommonFlags.Format,
+        ],
+    };
 
     public static async Task<int> RunAsync(string[] arguments, IReadOnlyDictionary<string, string> environment)
     {
@@ -167,6 +174,10 @@ internal static class CtlProgram
         return Task.FromResult(ExitCodes.Success);
     }
 
+    /// <summary>
+    /// Sets flags from the ETCDCTL_ variables. If a flag is also on the command line, Go's etcdctl fails, and so does this
+    /// method, by returning false. A flag that only Quorate has overrides its variable instead.
+    /// </summary>
     private static bool ReadEnvironment(FlagSet flags, IReadOnlyDictionary<string, string> environment, CtlCommand command)
     {
         Dictionary<string, FlagSet.Flag> byVariable = CtlFlags.Define().All.Where(flag => flag != CommonFlags.Help)
@@ -185,13 +196,13 @@ internal static class CtlProgram
             {
                 Warn("warn", "unrecognized environment variable", $"{variable}={value}");
             }
-            else if (flags.IsSet(flag.Name))
+            else if (flags.IsSet(flag) && !ConnectionFlags.OnlyInQuorate.Contains(flag))
             {
                 Warn("fatal", "conflicting environment variable is shadowed by corresponding command-line flag "
                     + "(either unset environment variable or disable flag))", variable);
                 return false;
             }
-            else if (value.Length > 0 && flags.Accepts(flag.Name, value))
+            else if (!flags.IsSet(flag) && value.Length > 0 && flags.Accepts(flag.Name, value))
             {
                 flags.Set(flag.Name, value);
             }
@@ -204,7 +215,7 @@ internal static class CtlProgram
     private static void PrintFlags(FlagSet flags, CtlCommand command, IReadOnlyDictionary<string, string> environment)
     {
         IEnumerable<string> lines = CtlFlags.Define().All
-            .Except([CommonFlags.Help, ConnectionFlags.ProfileFile, ConnectionFlags.SecretFile])
+            .Except([CommonFlags.Help, .. ConnectionFlags.OnlyInQuorate])
             .Select(flag => (flag.Name, Value: flag.Kind == FlagSet.Kind.Endpoints ? $"[{flags.Text(flag.Name)}]"
                 : flags.Text(flag.Name)))
             .Concat(command.Path == "watch"

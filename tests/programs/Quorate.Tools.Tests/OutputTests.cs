@@ -186,6 +186,8 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("mod(\"foo\")>\"0\"", "malformed comparison: mod(\"foo\")>\"0\"; got mod(\"foo\")  \"\"")]
     [InlineData("blah(\"foo\") > \"0\"", "malformed comparison: blah(\"foo\") > \"0\" (unknown target blah)")]
     [InlineData("mod(\"foo\") > \"abc\"", "invalid txn compare request: mod(\"foo\") > \"abc\"")]
+    [InlineData("lease(\"foo\") = \"0x\"", "invalid txn compare request: lease(\"foo\") = \"0x\"")]
+    [InlineData("lease(\"foo\") = \"0x-1\"", "invalid txn compare request: lease(\"foo\") = \"0x-1\"")]
     public async Task Etcdctl_txn_rejects_a_malformed_comparison(string compare, string text)
     {
         (int code, string output, string error) = await RunAsync("txn", $"{compare}\n\n\n\n");
@@ -213,6 +215,55 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Equal((0, "foo\nbar\n", ""), await RunAsync("get foo", environment: ("ETCDCTL_API", "3")));
         (_, _, error) = await RunAsync("get foo", environment: ("ETCDCTL_API", "2"));
         Assert.Contains("\"environment-variable\":\"ETCDCTL_API=2\"", error, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("profile", "ETCDCTL_PROFILE")]
+    [InlineData("cluster-secret", "ETCDCTL_CLUSTER_SECRET")]
+    public async Task A_flag_that_only_Quorate_has_overrides_its_variable(string flag, string variable)
+    {
+        Assert.Contains("from-variable", (await RunAsync("get foo", environment: (variable, "from-variable"))).Error);
+        Assert.Contains("from-flag", (await RunAsync($"get foo --{flag}=from-flag", environment: (variable, "other"))).Error);
+        Assert.Equal((0, "foo\nbar\n", ""), await RunAsync($"get foo --{flag}=", environment: (variable, "other")));
+    }
+
+    [Fact]
+    public async Task The_help_of_etcdctl_names_the_flags_for_connecting()
+    {
+        (int code, string output, string error) = await RunAsync("--help");
+        Assert.Equal((0, ""), (code, error));
+        Assert.Matches("\nCommon flags:\n +--endpoints strings .*\n +--profile string ", output);
+        Assert.EndsWith("for a list of global command-line options (applies to all commands).\n", output);
+    }
+
+    [Theory]
+    [InlineData("0", 0)]
+    [InlineData("10", 10)]
+    [InlineData("-10", -10)]
+    [InlineData("7587899940312185604", 0x694da2cb1583fb04)]
+    [InlineData("694da2cb1583fb04", 0x694da2cb1583fb04)]
+    [InlineData("-00000000000001a", -0x1a)]
+    [InlineData("0x10", 16)]
+    [InlineData("0000000000000007", 7)]
+    [InlineData("8000000000000000", 8000000000000000)]
+    public async Task A_transaction_compares_a_lease_with_a_decimal_or_hexadecimal_ID(string text, long id)
+    {
+        Assert.Equal(0, (await RunAsync("txn", $"lease(\"k\") = \"{text}\"\n\n\n\n")).Code);
+        Assert.Equal(id, Assert.Single(_etcd.Transactions).Compare[0].Lease);
+    }
+
+    [Theory]
+    [InlineData("1234567890123456", "0x1234567890123456", 0x1234567890123456, "+1234567890123456", 1234567890123456)]
+    [InlineData("0000000000000010", "0x0000000000000010", 16, "+10", 10)]
+    [InlineData("-000000000000010", "-0x000000000000010", -16, "-00000000000000010", -10)]
+    public async Task A_lease_ID_with_two_meanings_is_refused_with_a_spelling_for_each(string text, string hex, long asHex,
+        string number, long asNumber)
+    {
+        Assert.Equal((3, "", $"Error: the lease ID \"{text}\" could be hexadecimal or decimal. Write \"{hex}\" for the "
+            + $"hexadecimal ID that `lease grant` prints, or \"{number}\" for the decimal number\n"),
+            await RunAsync("txn", $"lease(\"k\") = \"{text}\"\n\n\n\n"));
+        await RunAsync("txn", $"lease(\"k\") = \"{hex}\"\nlease(\"k\") = \"{number}\"\n\n\n\n");
+        Assert.Equal([asHex, asNumber], Assert.Single(_etcd.Transactions).Compare.Select(compare => compare.Lease));
     }
 
     [Fact]

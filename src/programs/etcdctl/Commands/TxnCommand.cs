@@ -17,7 +17,8 @@ internal static class TxnCommand
     [
         new("txn", "[options]",
             "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
-            + "comparisons, requests to run if all comparisons hold, and requests to run otherwise",
+            + "comparisons, requests to run if all comparisons hold, and requests to run otherwise. The ID in a comparison "
+            + "lease(\"key\") = \"ID\" is decimal, or hexadecimal if it has letters or begins with 0x",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
             flags => flags.Add(s_interactive),
             RunAsync),
@@ -186,7 +187,7 @@ internal static class TxnCommand
                 return compare;
             case "lease":
                 compare.Target = Compare.Types.CompareTarget.Lease;
-                compare.Lease = Number(line, value);
+                compare.Lease = ComparedLease.Parse(value) ?? throw InvalidNumber(line);
                 return compare;
             default:
                 throw new CommandException(ExitCodes.InvalidInput, $"malformed comparison: {line} (unknown target {target})");
@@ -285,9 +286,11 @@ internal static class TxnCommand
         };
     }
 
-    private static long Number(string line, string value) => GoText.TryInt64(value, out long number, out _)
-        ? number
-        : throw new CommandException(ExitCodes.InvalidInput, $"invalid txn compare request: {line}");
+    private static long Number(string line, string value) =>
+        GoText.TryInt64(value, out long number, out _) ? number : throw InvalidNumber(line);
+
+    private static CommandException InvalidNumber(string line) =>
+        new(ExitCodes.InvalidInput, $"invalid txn compare request: {line}");
 
     private static CommandException Malformed(string line) => new(ExitCodes.InvalidInput, $"malformed comparison: {line}");
 
