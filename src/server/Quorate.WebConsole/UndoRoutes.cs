@@ -52,7 +52,7 @@ internal static class UndoRoutes
         var writer = new UndoWriter(live, newLeaseTtl: null, done.Add);
         try
         {
-            await writer.WriteAsync(steps, steps.Any(KubernetesObjects.Contain), call.Cancellation);
+            await writer.WriteAsync(steps, call.Cancellation);
             return [];
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
@@ -99,7 +99,7 @@ internal static class UndoRoutes
             return [KubernetesObjects.Warning, "Use the command at the bottom of the page."];
         }
 
-        IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(deletesFirst: true, call.Cancellation);
+        IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(call.Cancellation);
         return obstacles.Count == 0 ? [] : [.. obstacles, $"{UndoCapacity.CompactionWarning}."];
 
         async Task SendLineAsync()

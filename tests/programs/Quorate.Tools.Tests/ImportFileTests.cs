@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
 using Quorate.Admin.Exports;
@@ -50,6 +51,48 @@ public sealed class ImportFileTests
         Assert.Equal(["a=x\ny", "b=ä😀"], file.Read().Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
     }
 
+    [Theory]
+    [InlineData("", "Exported 2 keys at revision 57.\r\n")]
+    [InlineData("", "\e[?1h\e=Exported 2 keys at revision 57. By default, an import skips the 1 key with a lease.\r\n")]
+    [InlineData("\e[?1h\e=Warning: a.profile expires in 3 days.\r\nPassword: \r\n", "Exported 2 keys at revision 57.")]
+    [InlineData("{'level':'warn','msg':'unrecognized environment variable'}\r\n", "")]
+    public void The_messages_that_a_terminal_has_added_to_an_export_are_skipped(string before, string after) =>
+        Assert.All([Encoding.UTF8, Encoding.Unicode], encoding =>
+        {
+            using ImportFile file = Parse($"{before}{Exported}\r\n{after}", encoding);
+            Assert.Equal(["/p/=", "/p/a=1"],
+                file.Read().Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
+        });
+
+    [Fact]
+    public void The_summary_is_found_wherever_a_block_of_the_input_ends() => Assert.All(Enumerable.Range(65_400, 150), padding =>
+    {
+        using ImportFile file = Parse($"{new string(' ', padding)}{Exported}\r\nExported 2 keys at revision 57.", Encoding.UTF8);
+        Assert.Equal(2, file.Count);
+    });
+
+    [Theory]
+    [InlineData("'value':\n'", "x", "line 3: a string is longer than 1 MiB")]
+    [InlineData("'lines':['a',\n'", "x", "line 3: a string is longer than 1 MiB")]
+    [InlineData("'lines':[\n", "'1234567',", "line 3: the value that begins in line 2 is longer than 2 MiB")]
+    public void A_value_above_the_limit_is_refused_before_its_end_is_read(string start, string repeated, string message)
+    {
+        string text = "{'keys':[\n{'key':'a'," + start + new StringBuilder().Insert(0, repeated, 4_000_000 / repeated.Length);
+        using var input = new MemoryStream(Encoding.UTF8.GetBytes(text.Replace('\'', '"')));
+        Assert.StartsWith(message,
+            Assert.Throws<InvalidDataException>(() => ImportParser.Parse(input, 1 << 20, 2 << 20)).Message);
+        Assert.InRange(input.Position, 1 << 20, 3 << 20);
+    }
+
+    [Fact]
+    public void The_digest_of_a_plan_is_the_hash_of_its_encoded_pairs()
+    {
+        using ImportFile file = Parse(Exported, Encoding.UTF8);
+        byte[] hash = SHA256.HashData([.. file.Read().SelectMany(pair => pair.ToByteArray())]);
+        Assert.Equal(Convert.ToHexString(hash[..8]),
+            $"{new ImportPlanner(file, new(null, null, false, false, false)).Digest:X16}");
+    }
+
     [Fact]
     public void A_file_that_is_cut_off_anywhere_is_refused() => Assert.All(Enumerable.Range(0, Exported.Length), length =>
         Assert.Equal("line 1: the file is empty or ends too early",
@@ -72,6 +115,13 @@ public sealed class ImportFileTests
     [InlineData("{'keys':[{'key':'a','value':''},\n{'key':'a','value':''}]}", "line 2: the key 'a' is already in line 1")]
     [InlineData("{'prefix':'b','keys':[\n{'key':'a','value':''}]}", "line 2: the key 'a' does not begin with")]
     [InlineData("{'kvs':[{'key':'YQ=='}]}", "line 1: no key has a value")]
+    [InlineData(Exported + "\r\nExported 3 keys at revision 5.", "line 1: the summary after the JSON counts 3 keys")]
+    [InlineData(Exported + "\r\nExported 2 keys at rev", "line 2: invalid JSON")]
+    [InlineData(Exported + "\r\nExported 2 keys at revision 5.\r\n" + Exported, "line 3: invalid JSON")]
+    [InlineData(Exported + "\r\nError: context deadline exceeded\r\n", "line 2: invalid JSON")]
+    [InlineData("{'keys':[{'key':'a','value':''}\r\nExported 1 key at revision 5.\r\n", "line 2: invalid JSON")]
+    [InlineData("Warning: soon\r\n{'keys':[\r\n?", "line 3: invalid JSON")]
+    [InlineData("Warning: soon\r\n", "line 2: the file is empty")]
     public void An_error_names_its_line(string text, string message) => Assert.StartsWith(message.Replace('\'', '"'),
         Assert.Throws<InvalidDataException>(() => Parse(text, Encoding.Latin1)).Message);
 

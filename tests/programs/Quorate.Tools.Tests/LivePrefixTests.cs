@@ -20,7 +20,7 @@ public sealed class LivePrefixTests
         EtcdClient client = cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) });
         var writer = new UndoWriter(new LivePrefix(client, ByteString.Empty), null, _ => { });
         await writer.WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = FromHex(key) })),
-            hasKubernetesObjects: false, default);
+            default);
 
         foreach (string prefix in (string[])["", "61", "61FF", "FF"])
         {

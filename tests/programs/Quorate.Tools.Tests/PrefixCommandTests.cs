@@ -52,6 +52,54 @@ public sealed class PrefixCommandTests : IAsyncLifetime
             """, await RunAsync("export /s/ --rev=6"));
     }
 
+    [Theory]
+    [InlineData(true, false, "")]
+    [InlineData(true, true, "Exported 1 key at revision 2.")]
+    [InlineData(false, false, "Exported 1 key at revision 2.")]
+    public async Task The_summary_of_an_export_never_shares_a_terminal_with_its_JSON(bool merges, bool toFile, string summary)
+    {
+        await PutAsync("/s/a=1");
+        using var error = new StringWriter();
+        FlagSet flags = ExportCommand.Flags(CtlFlags.Define());
+        flags.Set("out", toFile ? Path.Combine(_folder, "f") : "-");
+        await ExportCommand.RunAsync(new PrefixContext("etcdctl", flags, ["/s/"],
+            new Terminal(TextWriter.Null, error, null) { MergesStreams = merges }, () => Task.FromResult(Connect())));
+        Assert.Equal(summary, error.ToString().TrimEnd());
+    }
+
+    [Theory]
+    [InlineData("/registry/x", "1")]
+    [InlineData("/other/x", "{'apiVersion':'a/v1','metadata':{'creationTimestamp':'2026-01-01T00:00:00Z','uid':'1'}}")]
+    public async Task Only_the_Kubernetes_objects_of_an_import_are_written_alone_and_deleted_last(string key, string value)
+    {
+        await PutAsync("/old=0", "/registry/old=0");
+        string file = $$"""
+            {"keys":[{"key":"/a","value":""},{"key":"/b","value":""},{"key":"/c","value":""},{"key":"/d","value":""},
+            {"key":"{{key}}","value":"{{value.Replace("'", "\\\"", StringComparison.Ordinal)}}"},
+            {"key":"/y","value":""},{"key":"/z","value":""}]}
+            """;
+        Assert.Contains("Keys that look like Kubernetes objects: 2 of 9",
+            await RunAsync("import - -y --delete --all-keys", file));
+
+        // The member allows two keys in a transaction. Revision 4 has deleted /old, and revision 9 has deleted /registry/old.
+        Assert.Equal([4, 5, 5, 6, 7, 8, 8], (await _client.GetPrefixAsync("/")).Select(pair => pair.ModRevision));
+        Assert.Equal("/registry/old\n0\n", await RunAsync("get /registry/old --rev=8"));
+        Assert.Equal("", await RunAsync("get /registry/old --rev=9"));
+    }
+
+    [Fact]
+    public async Task The_plan_shows_what_plain_text_becomes_when_it_is_read_as_base64()
+    {
+        string plan = await RunAsync("import - --dry-run", """{"kvs":[{"key":"L3AvYQ==","value":"true"}]}""");
+        Assert.StartsWith("The file has its keys and values in base64.", plan);
+        Assert.Contains("""create  "/p/a"  "\xb6\xbb\x9e""", plan);
+    }
+
+    [Fact]
+    public async Task A_dry_run_refuses_a_value_far_above_the_request_limit() =>
+        Assert.Contains("nothing was written: \"/p/b\", with a value of 600000 bytes",
+            await RunAsync("import - --dry-run", FileOf("1", new string('x', 600_000)), code: 1));
+
     [Fact]
     public async Task Only_a_complete_export_replaces_the_file()
     {

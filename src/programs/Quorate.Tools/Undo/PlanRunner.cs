@@ -55,16 +55,24 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
             capacity.Add(step);
         }
 
-        if (await capacity.FindObstaclesAsync(deletesFirst: !_plan.HasKubernetesObjects, cancellation).ConfigureAwait(false)
-            is [_, ..] obstacles)
+        if (await capacity.FindObstaclesAsync(cancellation).ConfigureAwait(false) is [_, ..] obstacles)
         {
             throw new CommandException(ExitCodes.Error, string.Join('\n',
                 ["the plan does not fit, and nothing was written.", .. obstacles, kind.SpaceAdvice]));
         }
 
-        if (_plan.HasKubernetesObjects)
+        var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
+        if (!IsUnattended)
         {
-            Output.Say(KubernetesObjects.Warning);
+            // Nobody has agreed to a write yet, so this check only reads. WriteAsync repeats it exactly.
+            await CheckLargestAsync(writer, onlyReads: true, cancellation).ConfigureAwait(false);
+        }
+
+        if (_plan.FirstKubernetesKey is { } key)
+        {
+            Output.Say(_plan.KubernetesCount == _plan.Count ? KubernetesObjects.Warning
+                : $"Keys that look like Kubernetes objects: {_plan.KubernetesCount} of {_plan.Count}, beginning with "
+                    + $"{ValueText.Of(key)}. {KubernetesObjects.Advice}");
         }
 
         if (IsDryRun || (!IsUnattended && context.Terminal.Keyboard is null))
@@ -79,7 +87,7 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
             throw new CommandException(ExitCodes.Error, "nothing was written");
         }
 
-        await WriteAsync(live, repeat, cancellation).ConfigureAwait(false);
+        await WriteAsync(live, writer, repeat, cancellation).ConfigureAwait(false);
         return Output.Skipped == 0 ? ExitCodes.Success : throw new CommandException(ExitCodes.Error,
             $"{PlanOutput.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
     }
@@ -90,23 +98,29 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
         return context.Terminal.Keyboard!.ReadLine()?.Trim().ToUpperInvariant() is "YES" or "Y";
     }
 
-    private async Task WriteAsync(LivePrefix live, string repeat, CancellationToken cancellation)
+    private async Task CheckLargestAsync(UndoWriter writer, bool onlyReads, CancellationToken cancellation)
     {
-        var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
-        if (kind.NeedsAllToFit && await writer.FindTooLargeAsync(_plan.Read(), cancellation).ConfigureAwait(false) is { } large)
+        if (kind.NeedsAllToFit
+            && await writer.FindTooLargeAsync(_plan.Read(), onlyReads, cancellation).ConfigureAwait(false) is { } large)
         {
             throw new CommandException(ExitCodes.Error, $"nothing was written: {ValueText.Of(large.Key)}, with a value of "
                 + $"{large.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)");
         }
+    }
 
-        // Both commands are printed first, because the process may be killed at any time.
+    private async Task WriteAsync(LivePrefix live, UndoWriter writer, string repeat, CancellationToken cancellation)
+    {
+        await CheckLargestAsync(writer, onlyReads: false, cancellation).ConfigureAwait(false);
+
+        // The commands to continue and to go back are printed before the first write, because the process may be killed at
+        // any time.
         long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         Output.Say($"Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
             + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0)}");
         bool isFinished = false;
         try
         {
-            await writer.WriteAsync(_plan.Read(), _plan.HasKubernetesObjects, cancellation).ConfigureAwait(false);
+            await writer.WriteAsync(_plan.Read(), cancellation).ConfigureAwait(false);
             isFinished = true;
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)

@@ -52,10 +52,14 @@ internal static class ExportCommand
 
         writer.End();
         file?.Commit();
-        string leases = writer.Leased == 0 ? ""
-            : $" By default, an import skips the {PlanOutput.Keys(writer.Leased)} with a lease.";
-        await context.Terminal.Error.WriteLineAsync($"Exported {PlanOutput.Keys(writer.Count)} at revision {revision}.{leases}")
-            .ConfigureAwait(false);
+
+        // With "kubectl exec -t POD -- etcdctl export > FILE", everything that the terminal shows becomes the file.
+        if (!(context.Terminal.MergesStreams && path is "-" or "/dev/stdout"))
+        {
+            await context.Terminal.Error.WriteLineAsync($"{new ExportSummary(writer.Count, revision, writer.Leased)}")
+                .ConfigureAwait(false);
+        }
+
         return ExitCodes.Success;
     }
 }

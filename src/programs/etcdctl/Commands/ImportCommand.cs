@@ -46,6 +46,12 @@ internal static class ImportCommand
             runner.Output.Say("The file has only some of the keys of its range, because get had a limit or a filter.");
         }
 
+        if (file.IsResponse && !context.IsJson)
+        {
+            // Plain text that somebody has typed into such a file may happen to be valid base64.
+            runner.Output.Say("The file has its keys and values in base64. The plan shows them decoded, as they will be stored.");
+        }
+
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefix(client, planner.Scope);
         string digest = $"{planner.Digest ^ (await live.ReadHeadAsync(default).ConfigureAwait(false)).ClusterId:x16}";

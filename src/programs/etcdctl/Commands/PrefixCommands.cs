@@ -41,6 +41,10 @@ internal static class PrefixCommands
         await using var output = new StreamWriter(Printer.Output, leaveOpen: true) { NewLine = "\n" };
         using StreamReader? keyboard = Input.IsTerminal ? new StreamReader(Input.Source, leaveOpen: true) : null;
         return await run(new PrefixContext("etcdctl", context.Flags, context.Arguments,
-            new(output, Console.Error, keyboard, progress), context.ConnectForPagesAsync)).ConfigureAwait(false);
+            new(output, Console.Error, keyboard, progress)
+            {
+                MergesStreams = !Console.IsOutputRedirected && !Console.IsErrorRedirected,
+            },
+            context.ConnectForPagesAsync)).ConfigureAwait(false);
     }
 }

@@ -23,6 +23,9 @@ internal sealed class ImportFile : IDisposable
     /// <summary>Whether the file says that its range has further keys.</summary>
     public bool IsPartial { get; set; }
 
+    /// <summary>Whether the file is the output of "get -w json", in which all keys and values are in base64.</summary>
+    public bool IsResponse { get; set; }
+
     public int Count => _offsets.Count;
 
     public void Add(KeyValue pair, int line)

@@ -1,3 +1,5 @@
+using System.Buffers;
+using System.Buffers.Text;
 using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
@@ -8,21 +10,26 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Exports;
 
 /// <summary>Reads the file of <see cref="ExportWriter"/>, or a range response as "etcdctl get -w json" prints it.</summary>
-internal sealed class ImportParser(JsonTokens json, ImportFile file)
+/// <param name="joinedLines">A temporary file in which the lines of a value are collected.</param>
+internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream joinedLines, int maxValueBytes)
 {
+    /// <summary>The largest request that a member can accept, whatever its --max-request-bytes is.</summary>
+    private const int MaxValueBytes = 2047 << 20;
+
     private const string Expected = "import reads the output of `etcdctl export` or `etcdctl get -w json`";
 
     private readonly HashSet<string> _pairFields = [];
     private bool _hasValues;
 
     /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line.</exception>
-    public static ImportFile Parse(Stream input)
+    public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokens.MaxTokenBytes, int maxValueBytes = MaxValueBytes)
     {
         var file = new ImportFile();
         try
         {
-            using var json = new JsonTokens(input);
-            new ImportParser(json, file).ReadDocument();
+            using var json = new JsonTokens(input, maxTokenBytes);
+            using FileStream joinedLines = PairFile.CreateTemporaryFile();
+            new ImportParser(json, file, joinedLines, maxValueBytes).ReadFile();
             file.Complete();
             return file;
         }
@@ -31,6 +38,41 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
             file.Dispose();
             throw;
         }
+    }
+
+    /// <summary>Whether etcdctl prints a line to standard error before the output of a command that succeeds.</summary>
+    private static bool IsWarningOrPrompt(string line) => line == "Password:"
+        || line.StartsWith("Warning: ", StringComparison.Ordinal)
+        || line.StartsWith("{\"level\":\"warn\",", StringComparison.Ordinal);
+
+    /// <summary>
+    /// A file that was saved from a terminal, or with 2>&amp;1, also has the messages of etcdctl. They are skipped only before
+    /// and after the JSON, which must still be complete. Any other text, an error message included, is refused.
+    /// </summary>
+    private void ReadFile()
+    {
+        try
+        {
+            while (json.SkipMessage(IsWarningOrPrompt) is not null)
+            {
+                // Each round has skipped one line.
+            }
+
+            ReadDocument();
+        }
+        catch (OutOfMemoryException)
+        {
+            throw json.Invalid("there is not enough memory to read this key and its value");
+        }
+
+        if (json.SkipMessage(line => ExportSummary.Parse(line) is not null) is { } summary)
+        {
+            long exported = ExportSummary.Parse(summary)!.Count;
+            Require(exported == file.Count, $"the summary after the JSON counts {exported} keys, but the file has {file.Count}; "
+                + "if you have added or removed keys on purpose, delete the summary");
+        }
+
+        Require(json.Read() == JsonTokenType.None, "expected the end of the file");
     }
 
     private void ReadDocument()
@@ -46,7 +88,8 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
                     file.Prefix = ReadBytes(name, isBase64: name != "prefix");
                     break;
                 case "keys" or "kvs":
-                    ReadPairs(isResponse: name == "kvs");
+                    file.IsResponse = name == "kvs";
+                    ReadPairs(file.IsResponse);
                     break;
                 case "header":
                     json.SkipValue();
@@ -64,7 +107,6 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
 
         // A response for an empty range has only a header.
         Require(fields.Contains("keys") || fields.Contains("header"), $"the field \"keys\" is missing; {Expected}");
-        Require(json.Read() == JsonTokenType.None, "expected the end of the file");
         file.IsPartial |= count > file.Count;
     }
 
@@ -78,7 +120,8 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
             file.Add(ReadPair(isResponse), line);
         }
 
-        // A response omits empty values, so it looks the same as one without values.
+        // A response omits empty values. If no key has a value, importing it could therefore erase values that were
+        // merely left out.
         Require(_hasValues || file.Count == 0,
             "no key has a value, as after `get --keys-only`; if all values are really empty, use `etcdctl export`");
     }
@@ -104,7 +147,8 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
                     pair.Lease = ReadBoolean(name) ? UndoStep.ForeignLease : 0;
                     break;
                 case "lease" when isResponse:
-                    // Tools that parse numbers as doubles round the ID, or give it an exponent.
+                    // Only whether the ID is 0 matters. It is not parsed, because tools that treat numbers as doubles may
+                    // have rounded it or given it an exponent.
                     Require(json.Next() is JsonTokenType.Number or JsonTokenType.String, "\"lease\" must be a number");
                     pair.Lease = json.Text == "0" ? 0 : UndoStep.ForeignLease;
                     break;
@@ -124,7 +168,7 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
     }
 
     /// <summary>Returns the name of an object's next field; null at its end.</summary>
-    /// <param name="seen">The earlier fields. All forms of a field count as the plain one.</param>
+    /// <param name="seen">The object's earlier fields. Other spellings, such as "keyBase64", are recorded as "key".</param>
     private string? NextField(HashSet<string> seen)
     {
         if (json.Next() == JsonTokenType.EndObject)
@@ -132,15 +176,16 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
             return null;
         }
 
-        string plain = json.Text switch
+        string given = json.Text;
+        string plain = given switch
         {
             "prefixBase64" => "prefix",
             "kvs" => "keys",
             "keyBase64" => "key",
             "valueBase64" or "lines" => "value",
-            var name => name,
+            _ => given,
         };
-        return seen.Add(plain) ? json.Text : throw json.Invalid($"\"{plain}\" is given twice");
+        return seen.Add(plain) ? given : throw json.Invalid($"\"{plain}\" is given twice");
     }
 
     private ByteString ReadBytes(string name, bool isBase64)
@@ -150,28 +195,42 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file)
             throw json.Invalid($"\"{name}\" must be a string in double quotes");
         }
 
-        try
+        if (!isBase64)
         {
-            return isBase64 ? ByteString.FromBase64(json.Text) : ByteString.CopyFromUtf8(json.Text);
+            return UnsafeByteOperations.UnsafeWrap(json.Bytes);
         }
-        catch (FormatException)
-        {
-            throw json.Invalid($"\"{name}\" is not valid base64");
-        }
+
+        byte[] bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(json.Bytes.Length)];
+        return Base64.DecodeFromUtf8(json.Bytes.Span, bytes, out _, out int length) == OperationStatus.Done
+            ? UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, length))
+            : throw json.Invalid($"\"{name}\" is not valid base64");
     }
 
+    /// <summary>The lines stay on disk until the array ends, so an array that is too long is refused in little memory.</summary>
     private ByteString ReadLines()
     {
         const string Problem = "\"lines\" must be an array of strings";
         Require(json.Next() == JsonTokenType.StartArray, Problem);
-        List<string> lines = [];
+        int firstLine = json.Line;
+        joinedLines.Position = 0;
         while (json.Next() is not JsonTokenType.EndArray and var token)
         {
             Require(token == JsonTokenType.String, Problem);
-            lines.Add(json.Text);
+            if (joinedLines.Position + json.Bytes.Length > maxValueBytes)
+            {
+                throw json.Invalid($"the value that begins in line {firstLine} is longer than {maxValueBytes >> 20} MiB, "
+                    + "which is the limit of an import");
+            }
+
+            joinedLines.Write(json.Bytes.Span);
+            joinedLines.WriteByte((byte)'\n');
         }
 
-        return ByteString.CopyFromUtf8(string.Join('\n', lines));
+        // No line feed follows the last line.
+        byte[] value = new byte[Math.Max(0, joinedLines.Position - 1)];
+        joinedLines.Position = 0;
+        joinedLines.ReadExactly(value);
+        return UnsafeByteOperations.UnsafeWrap(value);
     }
 
     private bool ReadBoolean(string name) => json.Next() switch

@@ -25,15 +25,19 @@ internal sealed class ImportPlanner
         _source = options.Prefix ?? file.Prefix ?? ByteString.Empty;
         _destination = options.Destination ?? _source;
         ByteString? first = null, last = null;
-        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        using var hash = SHA256.Create();
+        using var hashed = new CryptoStream(Stream.Null, hash, CryptoStreamMode.Write);
+        using var encoder = new CodedOutputStream(hashed, leaveOpen: true);
         foreach (KeyValue pair in ReadPairs())
         {
             (first, last, Count) = (first ?? pair.Key, pair.Key, Count + 1);
             _isFolder &= pair.Key.Span[_destination.Length..] is [] or [(byte)'/', ..];
-            hash.AppendData(pair.ToByteArray());
+            pair.WriteTo(encoder);
         }
 
-        Digest = BinaryPrimitives.ReadUInt64BigEndian(hash.GetHashAndReset());
+        encoder.Flush();
+        hashed.FlushFinalBlock();
+        Digest = BinaryPrimitives.ReadUInt64BigEndian(hash.Hash);
 
         if (GetValidationError(first) is { } problem)
         {

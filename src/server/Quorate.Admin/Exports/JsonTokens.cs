@@ -9,10 +9,18 @@ namespace Quorate.Admin.Exports;
 /// </summary>
 internal sealed class JsonTokens : IDisposable
 {
-    private const int MaxTokenBytes = 256 << 20;
+    /// <summary>
+    /// The limit for a string as the file spells it, which bounds the buffer. It is far above etcd's default limit for a request,
+    /// because operators raise that limit, and because base64 and escapes make a value longer.
+    /// </summary>
+    public const int MaxTokenBytes = 256 << 20;
+
+    private const int MaxTextBytes = 200;
+    private const int MaxMessageBytes = 8 << 10;
     private const string BadText = "the text is not valid Unicode: save the file as UTF-8, and write binary data in base64";
 
     private readonly Stream _input;
+    private readonly int _maxTokenBytes;
     private readonly Stream? _transcoded;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
     private byte[] _buffer = new byte[1 << 16];
@@ -21,9 +29,9 @@ internal sealed class JsonTokens : IDisposable
     private bool _isAtEnd;
 
     /// <param name="input">Is left open.</param>
-    public JsonTokens(Stream input)
+    public JsonTokens(Stream input, int maxTokenBytes)
     {
-        _input = input;
+        (_input, _maxTokenBytes) = (input, maxTokenBytes);
         _end = input.ReadAtLeast(_buffer.AsSpan(0, 4), 4, throwOnEndOfStream: false);
         if (DetectWideEncoding(_buffer.AsSpan(0, _end)) is { } encoding)
         {
@@ -36,8 +44,11 @@ internal sealed class JsonTokens : IDisposable
 
     public int Line { get; private set; } = 1;
 
-    /// <summary>The current name, string or number.</summary>
-    public string Text { get; private set; } = "";
+    /// <summary>The current name, string or number in UTF-8, without escapes. Later tokens do not overwrite it.</summary>
+    public ReadOnlyMemory<byte> Bytes { get; private set; }
+
+    /// <summary>The beginning of <see cref="Bytes"/>: enough for any field name or number, and short enough to quote.</summary>
+    public string Text => Encoding.UTF8.GetString(Bytes.Span[..Math.Min(Bytes.Length, MaxTextBytes)]);
 
     /// <summary>Advances to the next token. Returns <see cref="JsonTokenType.None"/> at the end of the input.</summary>
     public JsonTokenType Read()
@@ -58,10 +69,42 @@ internal sealed class JsonTokens : IDisposable
             throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; import reads the output of "
                 + "`etcdctl export` or `etcdctl get -w json`");
         }
-        catch (Exception error) when (error is InvalidOperationException or DecoderFallbackException)
+        catch (InvalidOperationException)
         {
             throw Invalid(BadText);
         }
+    }
+
+    /// <summary>
+    /// Skips the next line that is not blank, if it is a message that was saved together with the JSON. The line is overwritten
+    /// with spaces, so that later errors still have the right line numbers.
+    /// </summary>
+    /// <param name="isMessage">Gets the line without the white space around it.</param>
+    /// <returns>The line; null if it was not skipped.</returns>
+    public string? SkipMessage(Func<string, bool> isMessage)
+    {
+        if (!_isAtEnd && _end - _start < MaxMessageBytes)
+        {
+            Fill();
+        }
+
+        Span<byte> rest = _buffer.AsSpan(_start.._end).TrimStart(" \t\r\n"u8);
+        Span<byte> line = rest.IndexOf((byte)'\n') is >= 0 and int end ? rest[..end] : rest;
+        if (line.Length > MaxMessageBytes)
+        {
+            return null;
+        }
+
+        // Before its first message to a terminal, .NET sends these sequences, which set the mode of the keypad.
+        string text = Encoding.UTF8.GetString(line).Replace("\e[?1h", "", StringComparison.Ordinal)
+            .Replace("\e=", "", StringComparison.Ordinal).Trim();
+        if (!isMessage(text))
+        {
+            return null;
+        }
+
+        line.Fill((byte)' ');
+        return text;
     }
 
     /// <summary>Advances to a token that must exist.</summary>
@@ -99,18 +142,20 @@ internal sealed class JsonTokens : IDisposable
 
     private JsonTokenType ReadBuffered()
     {
-        // No block counts as final, so that a truncated file is told apart from a syntax error.
+        // If the reader knew that the input has ended, it would report a truncated file as a syntax error. This way it
+        // just returns no token, and Next reports that the file ends too early.
         var reader = new Utf8JsonReader(_buffer.AsSpan(_start.._end), isFinalBlock: false, _state);
         JsonTokenType token = reader.Read() ? reader.TokenType : JsonTokenType.None;
         Line += _buffer.AsSpan(_start, (int)reader.BytesConsumed).Count((byte)'\n');
         _start += (int)reader.BytesConsumed;
         _state = reader.CurrentState;
-        Text = token switch
+        Bytes = token == JsonTokenType.Number ? reader.ValueSpan.ToArray() : default;
+        if (token is JsonTokenType.PropertyName or JsonTokenType.String)
         {
-            JsonTokenType.PropertyName or JsonTokenType.String => reader.GetString()!,
-            JsonTokenType.Number => Encoding.UTF8.GetString(reader.ValueSpan),
-            _ => "",
-        };
+            byte[] bytes = new byte[reader.ValueSpan.Length];
+            Bytes = bytes.AsMemory(0, reader.CopyString(bytes));
+        }
+
         return token;
     }
 
@@ -120,10 +165,34 @@ internal sealed class JsonTokens : IDisposable
         (_start, _end) = (0, _end - _start);
         if (_end == _buffer.Length)
         {
-            Array.Resize(ref _buffer, _end < MaxTokenBytes ? 2 * _end : throw Invalid("a string is longer than 256 MiB"));
+            Grow();
         }
 
-        _end += (_transcoded ?? _input).ReadAtLeast(_buffer.AsSpan(_end), _buffer.Length - _end, throwOnEndOfStream: false);
+        try
+        {
+            _end += (_transcoded ?? _input).ReadAtLeast(_buffer.AsSpan(_end), _buffer.Length - _end, throwOnEndOfStream: false);
+        }
+        catch (DecoderFallbackException)
+        {
+            throw Invalid(BadText);
+        }
+
         _isAtEnd = _end < _buffer.Length;
+    }
+
+    /// <summary>Enlarges the buffer, which one incomplete token fills.</summary>
+    private void Grow()
+    {
+        // The buffer may begin with the comma and the line break before the token. If this method fails, the error must name
+        // the line of the token itself.
+        int breaks = _buffer.AsSpan().Count((byte)'\n');
+        Line += breaks;
+        if (_end >= _maxTokenBytes)
+        {
+            throw Invalid($"a string is longer than {_maxTokenBytes >> 20} MiB, which is the limit of an import");
+        }
+
+        Array.Resize(ref _buffer, 2 * _end);
+        Line -= breaks;
     }
 }

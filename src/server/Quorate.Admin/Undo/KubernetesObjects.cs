@@ -1,13 +1,26 @@
 namespace Quorate.Admin.Undo;
 
-/// <summary>Recognizes the keys of a Kubernetes API server.</summary>
+/// <summary>
+/// Recognizes the keys of a Kubernetes API server. Each of them is written in its own revision, and is deleted only after all
+/// puts. The other keys of the same plan need neither.
+/// </summary>
 internal static class KubernetesObjects
 {
-    public const string Warning = "These keys belong to Kubernetes. Before you write them, stop kube-controller-manager, "
+    public const string Advice = "Before you write them, stop kube-controller-manager, "
         + "kube-scheduler and the operators of these objects on all hosts, and start them again afterwards. Otherwise they may "
         + "delete or replace objects that are not complete yet. The API servers can keep running.";
 
-    /// <summary>Under another --etcd-prefix than the default, the headers of protobuf and of encrypted values tell.</summary>
-    public static bool Contain(UndoStep step) => step.Key.Span.StartsWith("/registry/"u8)
-        || ((step.Then ?? step.Now)!.Value.Span is var value && (value.StartsWith("k8s\0"u8) || value.StartsWith("k8s:enc:"u8)));
+    public const string Warning = "These keys belong to Kubernetes. " + Advice;
+
+    /// <summary>An API server with another --etcd-prefix than /registry can be recognized only by its values.</summary>
+    public static bool Contain(UndoStep step) =>
+        step.Key.Span.StartsWith("/registry/"u8) || IsStoredObject((step.Then ?? step.Now)!.Value.Span);
+
+    /// <summary>
+    /// Built-in objects in protobuf and encrypted objects each begin with a fixed header. Custom resources are in JSON or CBOR.
+    /// Unlike a manifest that an application keeps in etcd, they always have a creation time and a UID.
+    /// </summary>
+    private static bool IsStoredObject(ReadOnlySpan<byte> value) => value.StartsWith("k8s\0"u8) || value.StartsWith("k8s:enc:"u8)
+        || (value is [(byte)'{', ..] or [0xd9, 0xd9, 0xf7, ..]
+            && value.IndexOf("apiVersion"u8) >= 0 && value.IndexOf("creationTimestamp"u8) >= 0 && value.IndexOf("uid"u8) >= 0);
 }

@@ -7,7 +7,7 @@ namespace Quorate.Admin.Undo;
 /// <summary>Key-value pairs in a temporary file, for more data than should be in memory.</summary>
 internal sealed class PairFile : IDisposable
 {
-    private readonly FileStream _file = Create();
+    private readonly FileStream _file = CreateTemporaryFile();
 
     /// <summary>The offset of the next write or read.</summary>
     public long Position
@@ -19,24 +19,28 @@ internal sealed class PairFile : IDisposable
     /// <param name="tag">A number to keep with the pair.</param>
     public void Write(KeyValue pair, int tag)
     {
-        byte[] bytes = pair.ToByteArray();
-        _file.Write(MemoryMarshal.AsBytes([bytes.Length, tag]));
+        // A value may be very large. It follows the encoded pair, so that neither writing nor reading has to copy it.
+        byte[] bytes = new KeyValue(pair) { Value = ByteString.Empty }.ToByteArray();
+        _file.Write(MemoryMarshal.AsBytes([bytes.Length, pair.Value.Length, tag]));
         _file.Write(bytes);
+        _file.Write(pair.Value.Span);
     }
 
     public (KeyValue Pair, int Tag) Read()
     {
-        Span<int> header = stackalloc int[2];
+        Span<int> header = stackalloc int[3];
         _file.ReadExactly(MemoryMarshal.AsBytes(header));
-        byte[] bytes = new byte[header[0]];
+        byte[] bytes = new byte[header[0] + header[1]];
         _file.ReadExactly(bytes);
-        return (KeyValue.Parser.ParseFrom(bytes.AsSpan()), header[1]);
+        KeyValue pair = KeyValue.Parser.ParseFrom(bytes.AsSpan(0, header[0]));
+        pair.Value = UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(header[0]));
+        return (pair, header[2]);
     }
 
     public void Dispose() => _file.Dispose();
 
     /// <summary>Values may be secrets: no other user can read the file, and it is gone even if the process is killed.</summary>
-    private static FileStream Create()
+    public static FileStream CreateTemporaryFile()
     {
         string path = Path.Combine(Path.GetTempPath(), $"quorate-keys-{Guid.NewGuid():N}");
         var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.ReadWrite };

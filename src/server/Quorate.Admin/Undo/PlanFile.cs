@@ -4,23 +4,36 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// The steps that were shown, in a temporary file. So exactly these are written, however many there are, and a compaction after
-/// the plan does no harm. Of the present state of a key, only the revision is kept.
+/// Keeps the steps of a plan in a temporary file between showing and writing them. That guarantees that exactly the steps that
+/// the user has seen are written, even if they do not fit into memory, or if the cluster compacts the old values meanwhile. Of
+/// a key's present state only the revision is kept, because the write needs nothing else for its condition.
 /// </summary>
 internal sealed class PlanFile : IDisposable
 {
     private readonly PairFile _file = new();
     private readonly List<(long Created, long Offset)> _puts = [];
     private readonly List<(long Created, long Offset)> _deletions = [];
+    private readonly List<(long Created, long Offset)> _kubernetesDeletions = [];
 
-    public long Count => _puts.Count + _deletions.Count;
+    public long Count => _puts.Count + _deletions.Count + _kubernetesDeletions.Count;
 
-    public bool HasKubernetesObjects { get; private set; }
+    /// <summary>The number of steps whose keys belong to Kubernetes.</summary>
+    public long KubernetesCount { get; private set; }
+
+    /// <summary>The key of the first such step; null if there is none.</summary>
+    public ByteString? FirstKubernetesKey { get; private set; }
 
     public void Add(UndoStep step)
     {
-        HasKubernetesObjects |= KubernetesObjects.Contain(step);
-        (step.Then is null ? _deletions : _puts).Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
+        List<(long Created, long Offset)> deletions = _deletions;
+        if (KubernetesObjects.Contain(step))
+        {
+            KubernetesCount++;
+            FirstKubernetesKey ??= step.Key;
+            deletions = _kubernetesDeletions;
+        }
+
+        (step.Then is null ? deletions : _puts).Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
         var now = new KeyValue { Key = step.Now?.Key ?? ByteString.Empty, ModRevision = step.Now?.ModRevision ?? 0 };
         _file.Write(now, (int)step.Action);
         _file.Write(step.Then ?? new KeyValue(), step.HasLeaseEnded ? 1 : 0);
@@ -28,14 +41,15 @@ internal sealed class PlanFile : IDisposable
 
     /// <summary>
     /// Returns the steps in the order in which their keys were created, so that owners precede what they own. Deletions come
-    /// first, to stay within limits of keys. Under Kubernetes they come last: its garbage collector would delete an object that
-    /// still refers to a deleted owner.
+    /// first, to make room in a prefix whose number of keys is limited. Only those of Kubernetes objects come last, because
+    /// its garbage collector would delete an object that still refers to a deleted owner.
     /// </summary>
     public IEnumerable<UndoStep> Read()
     {
         _puts.Sort();
         _deletions.Sort();
-        foreach ((_, long offset) in HasKubernetesObjects ? _puts.Concat(_deletions) : _deletions.Concat(_puts))
+        _kubernetesDeletions.Sort();
+        foreach ((_, long offset) in _deletions.Concat(_puts).Concat(_kubernetesDeletions))
         {
             _file.Position = offset;
             (KeyValue now, int action) = _file.Read();

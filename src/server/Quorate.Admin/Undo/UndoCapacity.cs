@@ -33,11 +33,10 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
     }
 
     /// <summary>Returns a sentence with the remedy for each obstacle. What the member does not tell is not checked.</summary>
-    /// <param name="deletesFirst">Whether all deletions are written before the puts, or after them.</param>
-    public async Task<IReadOnlyList<string>> FindObstaclesAsync(bool deletesFirst, CancellationToken cancellation)
+    public async Task<IReadOnlyList<string>> FindObstaclesAsync(CancellationToken cancellation)
     {
-        List<string> obstacles = [.. _prefixes.Where(each => each.Peak(deletesFirst) > each.Limit.Max)
-            .Select(each => Describe(each.Limit, each.Peak(deletesFirst)!.Value))];
+        List<string> obstacles = [.. _prefixes.Where(each => each.Peak > each.Limit.Max)
+            .Select(each => Describe(each.Limit, each.Peak!.Value))];
         if (_hasPuts && await IfToldAsync(client.CallAsync((calls, options) =>
             new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
             .ConfigureAwait(false) is { } status)
@@ -107,15 +106,17 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
 
         public LimitInfo Limit => limit;
 
-        /// <summary>The highest use after a step that the cluster can refuse; null if there is no such step.</summary>
-        public long? Peak(bool deletesFirst)
-        {
-            long before = limit.Used + (deletesFirst ? _ofDeletions : 0);
-            return _ofPuts > 0 ? before + _ofPuts : null;
-        }
+        /// <summary>The use of the prefix after the last put; null if no put adds to it, so that none can be refused.</summary>
+        public long? Peak => _ofPuts > 0 ? limit.Used + _ofDeletions + _ofPuts : null;
 
         public void Add(UndoStep step)
         {
+            if (step.Then is null && KubernetesObjects.Contain(step))
+            {
+                // This key is deleted only after the puts, so it makes no room for them.
+                return;
+            }
+
             long cost = (limit.Kind, step.Action) switch
             {
                 _ when !step.Key.Span.StartsWith(limit.Subject.Wire.Span) => 0,

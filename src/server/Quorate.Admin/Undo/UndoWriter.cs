@@ -23,15 +23,17 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
     public long LastRevision { get; private set; }
 
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
-    public async Task WriteAsync(IEnumerable<UndoStep> steps, bool hasKubernetesObjects, CancellationToken cancellation)
+    public async Task WriteAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
     {
-        // A watcher of Kubernetes resumes after the revision of its last event, and would miss the other keys of that revision.
-        _maxSteps = hasKubernetesObjects ? 1 : _maxSteps;
         List<UndoStep> batch = [];
         long bytes = 0;
+        bool wasAlone = false;
         foreach (UndoStep step in steps)
         {
-            if (batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
+            // A Kubernetes object gets a transaction, and thus a revision, of its own. After an interruption, a watcher of
+            // Kubernetes resumes behind the revision of its last event, and would miss any further object of that revision.
+            bool isAlone = KubernetesObjects.Contain(step);
+            if (isAlone || wasAlone || batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
             {
                 await WriteBatchAsync([.. batch], cancellation).ConfigureAwait(false);
                 batch.Clear();
@@ -45,20 +47,35 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
 
             batch.Add(step);
             bytes += SizeOf(step);
+            wasAlone = isAlone;
         }
 
         await WriteBatchAsync([.. batch], cancellation).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Returns the largest step if it exceeds the cluster's limit for a request. No call tells that limit, so the step is sent
-    /// with a condition that never holds.
+    /// Returns the largest step if it exceeds the cluster's limit for a request. No call reports that limit, so the step is sent
+    /// with a condition that never holds. The cluster then checks its size, but changes no key.
     /// </summary>
-    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
+    /// <param name="onlyReads">
+    /// Whether to send the value in a comparison instead of a put. That needs no permission to write and adds nothing to the log.
+    /// It is less exact, because a request that only reads may exceed the limit by 512 KiB.
+    /// </param>
+    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, bool onlyReads, CancellationToken cancellation)
     {
         UndoStep largest = steps.MaxBy(SizeOf)!;
         TxnRequest request = ToRequest([largest]);
-        (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
+        if (onlyReads)
+        {
+            request.Success.Clear();
+            request.Compare[0].Target = Compare.Types.CompareTarget.Value;
+            request.Compare[0].Value = largest.Then?.Value ?? ByteString.Empty;
+        }
+        else
+        {
+            (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
+        }
+
         try
         {
             await live.CommitAsync(request, cancellation).ConfigureAwait(false);
@@ -66,7 +83,7 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
         }
         catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded)
         {
-            // A prefix may have room only after the plan's deletions.
+            // A full prefix is no reason to stop here, because the plan's deletions may make room before this step is written.
             return IsTooLarge(error) ? largest : null;
         }
     }

@@ -95,7 +95,7 @@ public sealed class UndoTests
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         long good = await etcd.PutAsync([.. "cabc".Select(name => $"{prefix}{name}={value}")]);
         await etcd.Client.DeleteAsync(KeyRange.Prefix(prefix));
-        long bad = await etcd.PutAsync($"{prefix}new=1");
+        long bad = await etcd.PutAsync($"{prefix}new={value}");
         string plan = await etcd.OutputAsync("undo", prefix, $"--revision={good}", "--dry-run");
         await etcd.OutputAsync(UndoCluster.CommandsIn(plan).Single());
         Assert.Equal([bad + 2, bad + 3, bad + 1], (await etcd.Client.GetPrefixAsync("")).Select(pair => pair.ModRevision));
