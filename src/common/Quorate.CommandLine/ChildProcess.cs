@@ -71,7 +71,8 @@ public static partial class ChildProcess
                 : $"exec: {GoText.Quote(words[0])}: executable file not found in $PATH");
         }
 
-        // The disposal waits for a running callback, so the method does not return before the descendants have ended too.
+        // Disposing of the registration waits for a callback that is running. After a stop, this method therefore returns only
+        // when the descendants have ended too.
         using CancellationTokenRegistration stopping = stop.Register(() => ProcessTree.End(process, grace));
         int status;
         while (WaitPid(process, out status, 0) < 0)

@@ -9,6 +9,9 @@ public abstract record CommandEntry(string Path, string Usage, string Descriptio
 {
     public string[] Words { get; } = Path.Split(' ');
 
-    /// <summary>Whether an abbreviation that also fits another command means that one, as it does in etcd.</summary>
+    /// <summary>
+    /// Whether this command gives way if an abbreviation also fits another command. Commands that only Quorate has set this, so
+    /// that abbreviations keep the meaning that they have in etcd's tools.
+    /// </summary>
     internal bool YieldsAbbreviations { get; init; }
 }

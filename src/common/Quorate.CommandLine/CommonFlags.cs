@@ -7,7 +7,10 @@ internal static class CommonFlags
 {
     public static readonly Flag<bool> Help = Flag.Boolean("help", "Print the help for the command", 'h');
 
-    /// <summary>As in Go's tools, a command of etcd refuses a format only when it prints.</summary>
+    /// <summary>
+    /// The output format of the commands that etcd has too. As in Go's tools, an unsupported format is refused only when the
+    /// result is printed.
+    /// </summary>
     public static readonly Flag<string> Format = AnyFormat("simple", "json", "fields", "table", "protobuf");
 
     /// <summary>Replaces <see cref="Format"/> in a command, which then refuses other formats before it starts.</summary>

@@ -52,7 +52,10 @@ public static class CompletionScript
     private static string Flags(FlagSet flags) =>
         string.Join(' ', flags.All.Select(flag => "--" + flag.Name).Order(StringComparer.Ordinal));
 
-    /// <summary>The scripts join the flag and the command's words, and take the first entry with which that starts.</summary>
+    /// <summary>
+    /// Returns the values to suggest for each flag, under a key that consists of the flag and the command's words. A script
+    /// builds the same text from the command line, and uses the first entry whose key is a prefix of it.
+    /// </summary>
     private static IEnumerable<(string Start, string Words)> ValuesOf(FlagSet flags, string path) =>
         from flag in flags.All
         where flag.Suggestions.Count > 0

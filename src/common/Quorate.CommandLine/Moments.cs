@@ -8,7 +8,10 @@ internal static class Moments
 {
     public const string Examples = "2026-12-23T10:00Z, \"2026-12-23 10:00 UTC\", the output of date(1), Unix seconds or -10m";
 
-    /// <summary>Smaller numbers are years before 1974, and more likely revisions.</summary>
+    /// <summary>
+    /// The smallest number that is accepted as Unix seconds. A smaller one would be a time before 1974, so it is more likely a
+    /// revision that was given to the wrong flag.
+    /// </summary>
     private const decimal FirstUnixSecond = 100_000_000;
     private const decimal LastUnixSecond = 99_999_999_999;
 

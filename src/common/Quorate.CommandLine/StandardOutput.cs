@@ -96,7 +96,8 @@ public sealed unsafe partial class StandardOutput : Stream
         const int Output = -11, NoHandle = 6, PipeEnded = 109, PipeClosing = 232, PipeNotConnected = 233;
         if (WriteFile(GetStdHandle(Output), buffer, buffer.Length, out int written, 0) != 0)
         {
-            // An old console counts characters instead of bytes. Any other blocking handle takes all bytes too.
+            // Old versions of the Windows console report the number of characters written, not of bytes. A blocking write to a
+            // console takes all bytes, so the count is ignored there.
             return written > 0 && !Console.IsOutputRedirected ? buffer.Length : written;
         }
 

@@ -70,7 +70,10 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public IReadOnlyList<string> Endpoints =>
         !flags.IsSet(EndpointUrls) && Profile is { } profile ? profile.Endpoints : flags.Get(EndpointUrls);
 
-    /// <summary>Null without --cluster-secret. A second cluster never gets the secret of the first one.</summary>
+    /// <summary>
+    /// The cluster secret; null without --cluster-secret. It is also null for the destination of "make-mirror", because the
+    /// secret belongs to the source cluster.
+    /// </summary>
     public ReloadingFile<ClusterSecret>? Secret => field ??=
         _names == Own && flags.Get(SecretFile) is { Length: > 0 } path
             ? ReadFiles(() => ClusterSecret.Open(path)) : null;
@@ -78,7 +81,10 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     private Profile? Profile =>
         field ??= flags.Get(_names.Profile) is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
 
-    /// <summary>The profile as the source of a certificate, and not only of endpoints.</summary>
+    /// <summary>
+    /// The profile, for a caller that uses its certificate. Unlike a caller that needs only its endpoints, it causes a warning if
+    /// that certificate expires soon.
+    /// </summary>
     private Profile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
 
     /// <param name="commandTimeout">The default of --command-timeout.</param>
@@ -172,7 +178,8 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
             Proxies = proxies,
         };
 
-        // A second cluster gets neither the token of the first one nor its exceptions from verification.
+        // The token and the flags that weaken verification were given for the cluster of --endpoints. They must not apply to
+        // another cluster, such as the destination of "make-mirror".
         settings = _names != Own ? settings : settings with
         {
             Token = flags.Get(AuthJwtToken),

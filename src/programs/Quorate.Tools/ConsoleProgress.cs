@@ -4,8 +4,8 @@ using Quorate.CommandLine;
 namespace Quorate.Tools;
 
 /// <summary>
-/// Shows on standard error how far long work is: on a terminal in the last line, and otherwise in a log line from time to time.
-/// Work that is over soon shows nothing.
+/// Shows the progress of long work on standard error. On a terminal it redraws the last line, and otherwise it writes a log line
+/// from time to time. Work that ends quickly shows nothing.
 /// </summary>
 internal sealed class ConsoleProgress : IDisposable
 {
@@ -29,7 +29,10 @@ internal sealed class ConsoleProgress : IDisposable
     /// <summary>What a terminal shows before the progress, and also while there is no work.</summary>
     public string Status { get; set; } = "";
 
-    /// <summary>Sets the current step, and its bytes. An empty step means no work; a total of 0, no known size.</summary>
+    /// <summary>
+    /// Sets the current step, and how many of its bytes are done. An empty step means that there is no work. A total of 0 means
+    /// that the size is unknown.
+    /// </summary>
     public void Show(string step, long done, long total)
     {
         lock (_lock)
@@ -38,7 +41,9 @@ internal sealed class ConsoleProgress : IDisposable
         }
     }
 
-    /// <summary>Removes the last line, and lets other lines be written.</summary>
+    /// <summary>
+    /// Erases the progress line, and runs an action that writes other lines before the progress is drawn again.
+    /// </summary>
     public void Interrupt(Action write)
     {
         lock (_lock)

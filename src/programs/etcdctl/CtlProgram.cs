@@ -148,7 +148,8 @@ internal static class CtlProgram
         flags.Validate();
         using var context = new CtlContext(command, flags, positional, dashes, environment);
 
-        // Beside CAs of its own, only the destination of a mirror and a web proxy can need the system's authorities.
+        // Loading the system's certificate authorities is slow. If the flags name the cluster's CAs, they are needed only to
+        // verify the destination of "make-mirror" or a web proxy that uses TLS.
         if (ConnectionFlags.HasOwnAuthorities(flags) && !MirrorCommand.All.Contains(command) && !context.Proxies.UsesTls)
         {
             SystemAuthorities.Skip();

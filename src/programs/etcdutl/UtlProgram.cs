@@ -137,7 +137,7 @@ internal static class UtlProgram
         }
         catch (CommandException error)
         {
-            // The error stands before the help and behind it, as it always did here.
+            // The error is printed here, before the help, and the caller prints it again after the help.
             Console.Error.WriteLine($"Error: {error.Message}\n{HelpText.Of(Table, command, group)}");
             throw;
         }

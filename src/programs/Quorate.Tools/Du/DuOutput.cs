@@ -31,7 +31,9 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
 
     private static string Percent(long part, long whole) => $"{Math.Round(100.0 * part / Math.Max(whole, 1))}%";
 
-    /// <summary>Returns the lines of a prefix, of the rows inside it, and of what these leave over.</summary>
+    /// <summary>
+    /// Returns the lines for a prefix, for the listed entries under it, and for the space that those entries do not explain.
+    /// </summary>
     private List<string[]> Tree(SpaceRow parent, string name, int level, Queue<SpaceRow> following)
     {
         var rest = SpaceTotals.Of(parent);
@@ -43,7 +45,8 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
             rest -= SpaceTotals.Of(child);
         }
 
-        // A table has no indentation to show whose rest it is.
+        // The line "(the rest)" belongs to the prefix under which it is indented. A table has no indentation, so the line is left
+        // out there.
         return lines.Count > 1 && rest.Bytes > 0 && format == "simple" ? [.. lines, Cells(rest, indent + "(the rest)")] : lines;
     }
 

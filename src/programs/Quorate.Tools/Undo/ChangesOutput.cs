@@ -5,7 +5,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Tools.Undo;
 
 /// <summary>Prints changes in the order of their revisions, one on each line.</summary>
-/// <param name="showsAll">Whether text has a line for each change of a large revision too. JSON always has.</param>
+/// <param name="showsAll">Whether the text output lists every change of a large revision. The JSON output always does.</param>
 internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAll)
 {
     public const int KeysOfRevision = 10;
@@ -19,7 +19,10 @@ internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAl
 
     private long Count => _counts[0] + _counts[1] + _counts[2];
 
-    /// <summary>The next changes are of a history of a backup. Its revisions may repeat those of the one before.</summary>
+    /// <summary>
+    /// Announces that the next changes come from another history of a backup. A backup begins a new history when its cluster is
+    /// restored or replaced, so the same revision numbers may occur again.
+    /// </summary>
     public void BeginHistory(string name)
     {
         EndRevision();

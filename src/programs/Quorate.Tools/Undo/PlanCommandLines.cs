@@ -13,7 +13,9 @@ internal sealed class PlanCommandLines(PrefixContext context)
     ];
 
     /// <summary>The command that writes the plan that was shown, and nothing else.</summary>
-    /// <param name="replaced">The flags in whose place <paramref name="added"/> pins the plan.</param>
+    /// <param name="replaced">
+    /// The given flags to leave out, because <paramref name="added"/> replaces them with flags that identify this very plan.
+    /// </param>
     public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
         [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
 
@@ -24,7 +26,10 @@ internal sealed class PlanCommandLines(PrefixContext context)
         .. (string[])(until == 0 ? [] : [$"--until-revision={until}"]),
     ], prefix.IsEmpty ? [] : [GoText.FromBytes(prefix.Span)]);
 
-    /// <summary>Values from the environment are left out, because etcdctl refuses a flag whose variable is set.</summary>
+    /// <summary>
+    /// Returns the flags that were on the command line. Values from the environment are left out, because etcdctl refuses most
+    /// flags while their variable is set.
+    /// </summary>
     private IEnumerable<string> Given(IEnumerable<FlagSet.Flag> candidates)
     {
         FlagSet flags = context.Flags;
@@ -39,8 +44,9 @@ internal sealed class PlanCommandLines(PrefixContext context)
     }
 
     /// <summary>
-    /// A variable may have been set for one command only, and without it the next would go to another cluster. The commands of
-    /// etcdutl begin with its name, because scripts find them by that.
+    /// Returns assignments for the variables that chose the cluster. The user may have set them for this command only, and
+    /// without them the suggested command would go to another cluster. Commands for etcdutl get none, because scripts recognize
+    /// those lines by the word "etcdutl" at their start.
     /// </summary>
     private IEnumerable<string> Variables() => context.Program == "etcdutl" ? [] : ConnectionFlags.Define()
         .Where(flag => flag.Name is "endpoints" or "profile" or "discovery-srv" && context.Flags.IsSet(flag)

@@ -7,7 +7,9 @@ namespace Quorate.Tools.Undo;
 /// <param name="Source">Where the new values are, as in "made permanent, as in the file".</param>
 /// <param name="WhyNoLease">Why a key cannot keep its lease.</param>
 /// <param name="SpaceAdvice">What to know when the plan does not fit.</param>
-/// <param name="NeedsAllToFit">Whether a key that is too large stops the plan. An undo rather saves what it can.</param>
+/// <param name="NeedsAllToFit">
+/// Whether a key that is too large stops the whole plan. An undo skips such a key instead, so that it restores as much as it can.
+/// </param>
 internal sealed record PlanKind(string Command, string Source, string WhyNoLease, string SpaceAdvice, bool NeedsAllToFit)
 {
     public static readonly PlanKind Undo =

@@ -6,7 +6,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Tools.Undo;
 
 /// <summary>Prints the plan of an undo or an import, and its result, as text or as JSON.</summary>
-/// <param name="newLeaseTtl">The time of the lease for keys whose own one has ended; null if they get none.</param>
+/// <param name="newLeaseTtl">The TTL of the new lease for keys whose own lease has ended; null if they get no lease.</param>
 internal sealed class PlanOutput(PlanKind kind, Terminal terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
     private readonly long[] _planned = new long[Enum.GetValues<UndoAction>().Length];
@@ -24,7 +24,7 @@ internal sealed class PlanOutput(PlanKind kind, Terminal terminal, bool isJson, 
 
     private long Skips => _planned.Sum() - Writes;
 
-    /// <summary>Prints sentences for a person. Beside JSON they go to standard error.</summary>
+    /// <summary>Prints a message for a person. If the output is JSON, the message goes to standard error instead.</summary>
     public void Say(string text)
     {
         Flush();

@@ -7,8 +7,9 @@ using Quorate.CommandLine;
 namespace Quorate.Tools.Undo;
 
 /// <summary>
-/// When the revisions of a running cluster were made. A member of Quorate notes its revision every five seconds if it has
-/// changed, and keeps these marks in its memory.
+/// Converts between times and the revisions of a running cluster. Revisions have no timestamps, but a member of Quorate records a
+/// mark, which is the time and its current revision, every five seconds in which the revision has changed. It keeps these marks
+/// in memory.
 /// </summary>
 /// <param name="members">The marks of each member: whole Unix seconds, and its revision at some point in that second.</param>
 internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Revision)>[] members)
@@ -48,7 +49,10 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         return low > 0 && low < _marks.Count ? DateTimeOffset.FromUnixTimeSeconds(_marks[low].Seconds) : null;
     }
 
-    /// <summary>A member that was behind or cut off has noted old revisions, so the highest one counts at each time.</summary>
+    /// <summary>
+    /// Merges the marks of all members. A member that was behind or cut off has recorded revisions that were already old, so a
+    /// mark is kept only if its revision is higher than all earlier ones.
+    /// </summary>
     private static List<(long Seconds, long Revision)> Merge(IReadOnlyList<(long Seconds, long Revision)>[] members)
     {
         List<(long Seconds, long Revision)> merged = [];
@@ -87,7 +91,7 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         }
         catch (SocketException)
         {
-            // The name is unknown. Another endpoint may answer.
+            // The host name of this endpoint cannot be resolved. That is not an error, because another endpoint may answer.
         }
 
         return [];

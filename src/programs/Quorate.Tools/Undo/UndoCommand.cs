@@ -46,7 +46,7 @@ internal sealed class UndoCommand(PrefixContext context)
 
     private string? GetValidationError() => _moment switch
     {
-        // An empty prefix is often a variable that is not set.
+        // An empty prefix often comes from a shell variable that is not set, so undoing all keys needs its own flag.
         _ when _prefix.IsEmpty != context.Flags.Get(s_allKeys) => "give either a prefix that is not empty, or --all-keys",
         (null, null) => $"give the state to go back to with --revision or --time; `{context.Program} changes` helps to find it",
         _ when _moment.Time > TimeProvider.System.GetUtcNow() => $"--time {Moments.Text(_moment.Time.Value)} is in the future",

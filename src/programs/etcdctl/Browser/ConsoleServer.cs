@@ -25,7 +25,7 @@ internal sealed class ConsoleServer : IDisposable
     private bool? _isRoot;
 
     /// <param name="port">0 for a free one.</param>
-    /// <param name="flags">Those that the commands on the pages need to connect.</param>
+    /// <param name="flags">The connection flags to include in the etcdctl commands that the pages show.</param>
     public ConsoleServer(EtcdClient client, int port, bool isReadOnly, IReadOnlyList<string> flags)
     {
         _caller = new ConsoleCaller(client, isReadOnly, IsRootAsync) { Flags = flags };
@@ -75,7 +75,10 @@ internal sealed class ConsoleServer : IDisposable
         return ((IPEndPoint)probe.LocalEndpoint).Port;
     }
 
-    /// <summary>HttpListener serves only the names that it was given, and listens at their first address.</summary>
+    /// <summary>
+    /// Also serves the name "localhost", since HttpListener answers only for names that it was given. It listens at the address
+    /// of such a name, so the name is added only if all of its addresses are loopback addresses.
+    /// </summary>
     private void AddLocalhost(int port)
     {
         try
@@ -159,7 +162,10 @@ internal sealed class ConsoleServer : IDisposable
         && path.Length > _root.Length
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(path[.._root.Length]), Encoding.UTF8.GetBytes(_root));
 
-    /// <summary>Only root may list the users. That call goes through the log, so its outcome is kept.</summary>
+    /// <summary>
+    /// Finds out whether the user is root by listing the users, which only root may do. That call adds an entry to the Raft log,
+    /// so its result is cached.
+    /// </summary>
     private async Task<bool> IsRootAsync()
     {
         try

@@ -27,7 +27,7 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
                 return;
             }
 
-            // A compaction or a scan takes as long as the database needs.
+            // The call has no timeout, because a compaction or a scan of a large database can take any length of time.
             ReadOnlyMemory<byte> json = method.ToJson(await client.CallAsync(request, (calls, options, message) =>
                 calls.AsyncUnaryCall(method.Grpc, null, options, message), method.IsRead, timeout: null, stop));
             http.Response.ContentLength64 = json.Length;
@@ -35,7 +35,8 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         }
         catch (Exception error) when (ConsoleErrors.IsForPage(error))
         {
-            // The pages go by the code in the body. A stream that has begun keeps its status.
+            // One HTTP status serves for all errors, because the pages read the gRPC code in the body. If a stream has already
+            // sent its headers, the status stays as it was.
             http.Response.StatusCode = (int)HttpStatusCode.BadRequest;
             await output.WriteAsync(ConsoleErrors.ToLine(error), stop);
         }

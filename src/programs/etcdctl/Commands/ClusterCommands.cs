@@ -82,14 +82,17 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
                 await Console.Error.WriteLineAsync($"Waiting: {reason}").ConfigureAwait(false);
             }
 
-            // Two commands that have made their founders give up must not try again at the same time.
+            // If two of these commands run at once, the members that they ask to found the cluster may both give up. The random
+            // pause keeps the commands from colliding again.
             await Task.Delay(s_pause * (1 + Random.Shared.NextDouble())).ConfigureAwait(false);
         }
 
         return ExitCodes.Success;
     }
 
-    /// <summary>Returns what it waits for; null if it is done.</summary>
+    /// <summary>
+    /// Takes the next step towards a cluster. Returns a description of what the command is waiting for; null if it is done.
+    /// </summary>
     private async Task<string?> StepAsync()
     {
         WaitingEndpoints.Answer[] answers = await _endpoints.AskAllAsync().ConfigureAwait(false);
@@ -128,7 +131,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         _hasSeenCluster = true;
         string[] voters = [.. listed.Members.Where(member => !member.IsLearner).Select(member => member.Name).Order()];
 
-        // A repeated command does not know how many members are to stay learners.
+        // The founder tells the expected number of voters only to the command that asked it to found the cluster. A later run
+        // estimates that number as the cluster's size minus the learners that have started.
         long expected = _voters > 0 ? _voters
             : context.Flags.Get(s_size) - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
         if (voters.Length < expected)
@@ -184,7 +188,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 
     private async Task<string> FoundAsync(WaitingEndpoints.Answer[] answers)
     {
-        // Commands with the same endpoints choose the same member.
+        // The order depends only on the members' answers, so commands that run at the same time ask the same member.
         WaitingEndpoints.Answer founder = answers.OrderBy(answer => answer.Member!.StaysLearner ? 1 : 0)
             .ThenBy(answer => answer.Member!.Name, StringComparer.Ordinal).First();
         (HttpStatusCode status, string text) =

@@ -45,7 +45,7 @@ internal sealed class CommandLock : IAsyncDisposable
     public static async Task<CommandLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
         RenewalOptions renewal, CancellationToken cancellation)
     {
-        // The call may be repeated at another member: a second lease has no keys, and expires.
+        // The grant is safe to repeat at another member. At worst that leaves a second lease, which has no keys and expires.
         var grant = new LeaseGrantRequest { TTL = ttl > 0 ? ttl : DefaultTtl };
         TimeProvider time = client.Options.TimeProvider;
         long asked = 0;
@@ -56,13 +56,15 @@ internal sealed class CommandLock : IAsyncDisposable
         }, isRead: true, cancellation).ConfigureAwait(false);
         long start = renewal.TrustedPart < 1 ? asked : time.GetTimestamp();
 
-        // The name may be any bytes, so it is the namespace of a queue without a name.
+        // The name of a queue is a string, but the name of this lock may be any bytes. It is therefore used as the client's
+        // namespace, which prefixes all keys, and the queue gets an empty name.
         var session = new EtcdSession(client.InNamespace(name),
             client.Connection.Leases.Keep(granted.ID, TimeSpan.FromSeconds(granted.TTL), start, renewal));
         var held = new CommandLock(client, session);
         try
         {
-            // A signal does not wait for the entry to leave the queue. The end of the lease removes its key.
+            // A signal cancels only the wait, not the acquisition, which would take time to leave the queue. The entry's key is
+            // removed anyway when the lease ends.
             Task<LockQueueEntry?> acquiring = LockQueueEntry.AcquireAsync(session, ownsSession: true,
                 new LockQueue("") { CountsAllKeys = true }, value, CancellationToken.None, CancellationToken.None)
                 .WaitAsync(cancellation);
@@ -88,9 +90,15 @@ internal sealed class CommandLock : IAsyncDisposable
         }
     }
 
-    /// <summary>Deletes the key. No later holder has the same one, so the request does no harm if it arrives late.</summary>
+    /// <summary>
+    /// Releases the lock by deleting its key. Each holder has a key of its own, so a request that arrives late cannot release the
+    /// lock of a later holder.
+    /// </summary>
     /// <param name="isHurried">Whether the user has asked the command to end, so that it must not wait for long.</param>
-    /// <returns>False if the key was gone, unless an earlier attempt may have deleted it while the lease was safe.</returns>
+    /// <returns>
+    /// False if the lock was lost, which a missing key shows. A missing key does not count if the request was repeated and the
+    /// lease had not expired at the start, because the first attempt may have deleted it.
+    /// </returns>
     public async Task<bool> ReleaseAsync(bool isHurried)
     {
         int attempts = 0;

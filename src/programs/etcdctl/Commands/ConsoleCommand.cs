@@ -38,7 +38,8 @@ internal static class ConsoleCommand
                 new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true);
         }
 
-        // etcdctl refuses a flag whose variable is set.
+        // The pages show commands to run in the same shell. Files that came from variables are left out of them, because etcdctl
+        // refuses a flag such as --cacert while its variable is set.
         string[] flags = [.. context.Flags.ToArguments(ConnectionFlags.TlsFiles.Where(context.Flags.IsOnCommandLine))];
         using var signals = new Signals();
         using var server = new ConsoleServer(client, (int)context.Flags.Get(s_port), context.Flags.Get(s_readOnly), flags);

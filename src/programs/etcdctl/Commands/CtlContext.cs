@@ -78,7 +78,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false),
             rotates ? Balancing.RoundRobin : Balancing.Sticky);
 
-        // A member that hangs during the login costs more time than the default of --dial-timeout allows.
+        // If one of several members hangs, the login needs time to give up on it and try another. The default of --dial-timeout
+        // is too short for that.
         if (client.Options.Endpoints.Count > 1 && !flags.IsSet(ConnectionFlags.DialTimeout))
         {
             wait = Max(wait, CommandTimeout);
@@ -182,7 +183,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             return null;
         }
 
-        // Without a quorum, nobody can authenticate with a password.
+        // The check runs without the user, because a login with a password needs the very quorum that may be missing.
         EtcdClientOptions options = Connection.ToOptions([.. _connections.SelectMany(each => each.Endpoints).Distinct()]);
         options = options with { User = null, Password = null };
         return await new QuorumCheck(options).ExplainAsync().ConfigureAwait(false);

@@ -36,7 +36,8 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             }
             catch (Exception error) when (cancellation.IsCancellationRequested || error is EtcdException { IsTransient: true })
             {
-                // The loop ends, or continues where it was interrupted.
+                // After a cancellation, the loop's condition ends it. After a transient error, the next round resumes where this
+                // one was interrupted.
             }
 
             await Task.Delay(s_pause, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -64,7 +65,8 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         using var watch = new WatchReader(client, changes, cancellation) { EndsAfterInterruption = true };
         while (await watch.ReadAsync().ConfigureAwait(false) is { Canceled: false } response)
         {
-            // A candidate that is deleted together with its predecessor has never led.
+            // All changes of a revision are applied before the leader is reported. A candidate that is deleted in the same
+            // revision as the leader has never led, and must not be shown.
             foreach (IGrouping<long, Event> revision in response.Events.GroupBy(change => change.Kv.ModRevision))
             {
                 foreach (Event change in revision)

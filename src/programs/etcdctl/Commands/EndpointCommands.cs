@@ -153,7 +153,7 @@ internal static class EndpointCommands
     {
         try
         {
-            // One attempt is enough, and the client repeats only reads.
+            // The call only reads, but isRead is false so that the client makes one attempt and does not retry.
             ContactListResponse report = await client.CallAsync((calls, options) =>
                 new Contacts.ContactsClient(calls).ContactListAsync(new ContactListRequest(), options), isRead: false)
                 .ConfigureAwait(false);
@@ -161,7 +161,8 @@ internal static class EndpointCommands
         }
         catch (EtcdException)
         {
-            // Go etcd does not have this service. Listing the alarms still needs a commit.
+            // Go etcd does not have this service. A stalled member is still noticed there, because the health check also lists
+            // the alarms, which needs a commit.
             return null;
         }
     }

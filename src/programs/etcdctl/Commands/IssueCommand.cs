@@ -104,7 +104,8 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
             throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
         }
 
-        // The JSON gateway refuses a common name, and a member's certificate must not authenticate a user.
+        // Two kinds of certificate have no common name, which would name a user. The JSON gateway refuses client certificates
+        // that have one, and a member's certificate must not authenticate anybody as a user.
         var nameless = new Identity(name, User: null);
         Identity member = nameless with { Hosts = [.. hosts, "localhost", "127.0.0.1", "::1"] };
         return Kind switch
@@ -152,7 +153,8 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
                 throw new CommandException(ExitCodes.Error, $"{path} already exists; --force replaces it");
             }
 
-            // This throws for any other file, so a mistyped --out cannot destroy the secret.
+            // A new profile may replace only a profile. Parsing any other file throws, so that a mistyped --out cannot
+            // destroy the cluster secret.
             _ = directory is null ? new Profile(path) : null;
         }
 

@@ -209,8 +209,8 @@ internal static class LeaseCommands
     }
 
     /// <summary>
-    /// Has the client renew a lease as often as etcd's tool does, and returns the responses until the lease is gone. No outage
-    /// ends that, because a new leader gives every lease its full time again.
+    /// Renews a lease as often as Go's etcdctl does, and returns the responses until the lease is gone. It keeps trying through
+    /// an outage of any length, because a new leader resets every lease to its full TTL, so the lease may have survived.
     /// </summary>
     private static async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAsync(EtcdClient client, long id)
     {

@@ -92,8 +92,9 @@ internal static class LockCommands
     }
 
     /// <summary>
-    /// A command that is to be ended needs an early warning. One that runs on is best served by renewals that never give up,
-    /// because its lease survives an outage of the whole cluster.
+    /// Chooses when the lock counts as lost if its lease cannot be renewed. If the child command is to be killed on a loss, that
+    /// must be known before the lease can expire. If the child keeps running anyway, the renewals never give up, because the
+    /// lease survives an outage of the whole cluster.
     /// </summary>
     private static RenewalOptions RenewalOf(CtlContext context) => context switch
     {
@@ -136,7 +137,7 @@ internal static class LockCommands
         }
         catch (EtcdException) when (signals.Token.IsCancellationRequested)
         {
-            // Next, the lease is revoked, or it expires by itself.
+            // The error can be ignored. The key goes away with the lease, which is revoked next, or else expires.
             return true;
         }
     }
@@ -196,7 +197,8 @@ internal static class LockCommands
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
         }.Where(variable => context.Variable(variable.Key).Length == 0).ToDictionary();
 
-        // Half of the warning time is the command's, so that it is gone before the lease can expire.
+        // A loss is reported some time before the lease can expire. The child gets half of that time to react to SIGTERM, so that
+        // it has been killed before anybody else can acquire the lock.
         TimeSpan grace = held.Ttl / 10 < s_longestGrace ? held.Ttl / 10 : s_longestGrace;
         (int code, string? problem) = await Task.Run(() => ChildProcess.Run([.. context.Arguments.Skip(1)], variables,
             hasInput: true, grace, stop), CancellationToken.None).ConfigureAwait(false);

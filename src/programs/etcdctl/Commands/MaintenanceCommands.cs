@@ -162,7 +162,8 @@ internal static class MaintenanceCommands
         }
         catch (EtcdException)
         {
-            // Go etcd has no priorities, and the transfer has succeeded in any case.
+            // This lookup only serves a note about leader priorities, which Go etcd does not have. The leadership has been
+            // transferred already, so its failure must not fail the command.
         }
     }
 

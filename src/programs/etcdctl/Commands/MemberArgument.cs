@@ -73,7 +73,10 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
         }
     }
 
-    /// <summary>A hexadecimal text that stands for no member is treated as by etcd's tools, and gets their errors.</summary>
+    /// <summary>
+    /// Returns the ID of the one member that was found. If none was found and the text is hexadecimal, it is parsed as an ID, so
+    /// that the user gets the same errors as from etcd's tools.
+    /// </summary>
     private ulong Choose(IReadOnlyList<MemberInfo> members, MemberInfo[] found) => found switch
     {
         [] when text.All(char.IsAsciiHexDigit) => Parse(),

@@ -102,7 +102,10 @@ internal static class MemberStatusCommand
         return table;
     }
 
-    /// <summary>Returns the numbers that are known, by their names in the format "fields". Zero is a value like others.</summary>
+    /// <summary>
+    /// Returns the known numbers of a member, with their names in the formats "fields" and "json". Unlike in etcd's JSON, a zero
+    /// is included.
+    /// </summary>
     private static IEnumerable<(string Field, string Json, string Value)> NumbersOf(MemberObservation member) =>
         new (string Field, string Json, string Value)[]
         {

@@ -15,7 +15,9 @@ internal sealed class WaitingEndpoints(CtlContext context)
 {
     private const int MaxAnswerBytes = 64 * 1024;
 
-    /// <summary>A founder asks all other members before it answers.</summary>
+    /// <summary>
+    /// The time limit for a request to found a cluster. It is long because the member asks all other members before it answers.
+    /// </summary>
     private static readonly TimeSpan s_foundingTime = TimeSpan.FromSeconds(15);
 
     /// <summary>Asks at every address of every endpoint.</summary>

@@ -64,7 +64,8 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
                     continue;
                 }
 
-                // The watch that ends the group keeps its turn, so that nothing is printed after its error.
+                // Only one watch handles a response at a time. A watch that fails does not release the semaphore, so that no
+                // other watch prints anything after its error.
                 await _handling.WaitAsync(_closing.Token).ConfigureAwait(false);
                 if (await handle(response).ConfigureAwait(false) is var code and not ExitCodes.Success)
                 {

@@ -21,7 +21,8 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         Task<Exception?[]> asking = Task.WhenAll(options.Endpoints.Select(RequireLeaderAsync));
         if (await FirstAsync(options.Endpoints.Select(JudgeAsync)).ConfigureAwait(false) is not { } verdict)
         {
-            // With authentication, the list of members needs a login, and that needs a commit.
+            // No member could be asked for a verdict. With authentication that is expected, because listing the members needs a
+            // login, and a login needs a quorum. The remaining checks work without a login.
             Exception?[] errors = await asking.ConfigureAwait(false);
             if (errors.Any(error => error is EtcdException { Kind: EtcdErrorKind.NoLeader }))
             {
@@ -46,14 +47,16 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
     /// <summary>Returns the error, if any. A member checks the header "hasleader" before the permissions.</summary>
     private Task<Exception?> RequireLeaderAsync(string endpoint) => TryAsync<Exception?>(endpoint, async client =>
     {
-        // One attempt is enough, and the client repeats only reads.
+        // The call only reads, but isRead is false so that the client makes one attempt and does not retry.
         await client.CallAsync((calls, call) => new Maintenance.MaintenanceClient(calls)
             .StatusAsync(new StatusRequest(), call.WithHeaders([ClusterConnection.HasLeader])), isRead: false)
             .ConfigureAwait(false);
         return null;
     }, error => error);
 
-    /// <summary>Probes need no login.</summary>
+    /// <summary>
+    /// Asks the member's readiness probe whether it makes progress. That works without a login, and so without a quorum.
+    /// </summary>
     private Task<bool> IsStalledAsync(string endpoint) => TryAsync(endpoint, async client =>
     {
         using var limit = new CancellationTokenSource(s_limit);

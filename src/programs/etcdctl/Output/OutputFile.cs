@@ -13,7 +13,8 @@ internal sealed class OutputFile : IDisposable
 
     public OutputFile(string path)
     {
-        // A device or a pipe must not be replaced. Like an empty file, it has no content to protect.
+        // A device or a pipe is written directly, because renaming a file over it would destroy it. So is an empty file, which
+        // has no content to protect.
         FileStream? old = File.Exists(path) ? new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite) : null;
         if (old is not null && (!old.CanSeek || old.Length == 0 || path == "/dev/stdout"))
         {
@@ -36,7 +37,7 @@ internal sealed class OutputFile : IDisposable
             _file = new FileStream(_partial, options);
             if (!OperatingSystem.IsWindows() && old is not null)
             {
-                // The umask has narrowed it.
+                // The umask may have removed permissions when the file was created, so the mode of the old file is set again.
                 File.SetUnixFileMode(_file.SafeFileHandle, File.GetUnixFileMode(_path));
             }
         }

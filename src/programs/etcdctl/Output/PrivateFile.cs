@@ -47,7 +47,7 @@ internal static class PrivateFile
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or ArgumentException)
         {
-            // A partial file would block the retry.
+            // A partial file is deleted, because the next attempt would refuse to replace it.
             if (isCreated)
             {
                 File.Delete(path);

@@ -19,7 +19,8 @@ internal static class BackupAcceptCommand
         BackupCatalog.Load(store).Find(history);
         using IDisposable claim = Claim(store);
 
-        // Root often accepts in the folder of a service, whose user must be able to read the new file.
+        // This command is often run by root, in a folder that belongs to the user of the backup service. The new file is given to
+        // that user, so that the service can read it.
         using DirectoryOwner? owner = Directory.Exists(location) ? DirectoryOwner.Of(Path.Join(location, history)) : null;
         BackupCatalog.Load(store).Accept(history, TimeProvider.System);
         owner?.Receive();

@@ -29,7 +29,7 @@ internal static class BackupRestoreCommand
         "Start the new cluster at exactly the restored revision; you must then restart all clients of the old cluster. By "
         + "default, the revision is increased by at least a billion, so that clients notice the restore");
 
-    /// <summary>The flags whose effect the token of --point includes.</summary>
+    /// <summary>The flags whose values are already contained in the token that --point takes.</summary>
     private static readonly FlagSet.Flag[] s_inToken = [s_revision, s_time, s_history, s_exact, s_leaseTtl];
 
     public static void Flags(FlagSet flags) => StoreFlags.Add(RestoreFlags.AddMember(flags)

@@ -48,7 +48,8 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
         foreach (BackupSeries history in flags.IsSet(s_lineage) ? [catalog.Find(flags.Get(s_lineage))]
             : catalog.Restorable)
         {
-            // The changes up to the first base cannot be undone.
+            // The list begins after the first base snapshot. The backup has no state from before it, so earlier changes could not
+            // be undone.
             long first = Math.Max(start.Revision ?? 1, history.Bases[0].Revision + 1);
             output.BeginHistory(history.Name);
             output.Note($"{history.Name} has the changes after revision {history.Bases[0].Revision}, up to {history.End}."

@@ -80,7 +80,10 @@ internal sealed class RecoverySteps(Survivors survivors, NewAddresses addresses,
         return lines;
     }
 
-    /// <summary>etcdctl refuses a flag whose variable is set as well.</summary>
+    /// <summary>
+    /// Returns a command that unsets ETCDCTL_ENDPOINTS, if it is set. The steps use --endpoints, which etcdctl refuses while that
+    /// variable is set.
+    /// </summary>
     private static string[] UnsetEndpoints() =>
         Environment.GetEnvironmentVariable(EndpointsVariable) is null ? [] : [$"  unset {EndpointsVariable}"];
 

@@ -5,14 +5,18 @@ using Quorate.Transport.Proxies;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>Reads etcdctl's connection flags and variables for a command that may run unattended.</summary>
+/// <summary>
+/// Reads etcdctl's connection flags and variables for a command that may run unattended. Go's etcdutl has none of these flags, so
+/// like all flags that only Quorate has, they override their variables.
+/// </summary>
 internal static class SourceFlags
 {
     /// <param name="environment">Returns the value of a variable such as ETCDCTL_PASSWORD. Flags take precedence.</param>
     /// <exception cref="CommandException">The flags contradict each other, or name files that cannot be read.</exception>
     public static async Task<EtcdClientOptions> ReadAsync(FlagSet flags, Func<string, string?> environment)
     {
-        // A domain in the environment must not lead to another cluster than the one on the command line.
+        // --discovery-srv takes precedence over other endpoints. Its variable is therefore ignored if the command line names the
+        // cluster, or the command could go to another cluster than the user has asked for.
         string? overruled = flags.IsSet(ConnectionFlags.EndpointUrls) || flags.IsSet(ConnectionFlags.ProfileFile)
             ? ConnectionFlags.DiscoverySrv.Name : null;
         foreach (FlagSet.Flag flag in ConnectionFlags.Define().Where(flag => !flags.IsSet(flag.Name) && flag.Name != overruled))

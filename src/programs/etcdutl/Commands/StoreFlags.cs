@@ -59,7 +59,10 @@ internal static class StoreFlags
             : throw CommandException.BadArguments($"--s3-endpoint needs s3://BUCKET/PREFIX, and {location} is a folder");
     }
 
-    /// <summary>Null if the flag is not given. An empty value, as from an unset variable, must not count as that.</summary>
+    /// <summary>
+    /// Returns the value of a flag; null if it is not given. An empty value is refused, because it usually comes from a shell
+    /// variable that is not set, and ignoring it would silently drop a setting.
+    /// </summary>
     private static string? ReadText(FlagSet flags, Flag<string> flag) => flags.Get(flag) switch
     {
         "" when flags.IsSet(flag) => throw CommandException.BadArguments($"--{flag.Name} is empty"),

@@ -9,7 +9,7 @@ internal sealed record UtlContext(FlagSet Flags, IReadOnlyList<string> Arguments
     public static readonly Flag<TimeSpan> LockTimeout = Flag.Duration("timeout", "10s",
         "How long to wait for a database file that a running member has locked; 0 means no limit");
 
-    /// <summary>Lines for a console on the error stream; results go to standard output.</summary>
+    /// <summary>The log, which writes readable lines to standard error. Results go to standard output.</summary>
     public static EtcdLog Log { get; } = new(LogLevel.Info, ["stderr"], isConsole: true, TimeProvider.System);
 
     /// <summary>Time limit for opening a database while a running member uses it; 0 for no limit.</summary>

@@ -7,8 +7,9 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Exports;
 
 /// <summary>
-/// The content of a file to import. It is kept in a temporary file, so what was checked is what is written, and its size does
-/// not matter. Keys are loaded into memory only if they must be sorted.
+/// The checked content of a file to import. It is copied to a temporary file, so the import writes exactly what was checked even
+/// if the original changes, and the content need not fit into memory. The keys are loaded into memory only if they must be
+/// sorted.
 /// </summary>
 internal sealed class ImportFile : IDisposable
 {

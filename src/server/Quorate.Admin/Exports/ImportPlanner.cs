@@ -73,7 +73,10 @@ internal sealed class ImportPlanner
                 ? step with { Action = UndoAction.SkipLeased } : step);
     }
 
-    /// <summary>Replacing /staging/ with /prod would create /proddb, and --delete would reach into /production/.</summary>
+    /// <summary>
+    /// Whether a prefix ends with a letter or a digit while the other one ends with a slash. That is usually a mistake: replacing
+    /// /staging/ with /prod turns /staging/db into /proddb, and --delete would also delete keys under /production/.
+    /// </summary>
     private static bool LacksSlash(ByteString prefix, ByteString other) =>
         other.Span.EndsWith("/"u8) && prefix.Span is [.., var last] && char.IsAsciiLetterOrDigit((char)last);
 

@@ -6,8 +6,8 @@ using Quorate.Protocol;
 namespace Quorate.Admin.Observing;
 
 /// <summary>
-/// Makes the same call at each member, without a quorum. It tries the members' client URLs and the client's endpoints, and goes
-/// by the ids in the responses, because a URL can lead to another member or cluster.
+/// Makes the same call at each member, which works without a quorum. It tries the members' client URLs and the client's
+/// endpoints. A URL can lead to another member or cluster than expected, so each response is attributed by the IDs in its header.
 /// </summary>
 internal static class MemberSurvey
 {
@@ -22,7 +22,8 @@ internal static class MemberSurvey
         Dictionary<string, EtcdException> errors = [];
         string[] urls = [.. list.Members.SelectMany(member => member.ClientURLs).Concat(client.Options.Endpoints).Distinct()];
 
-        // Behind a load balancer, each new connection may lead to another member.
+        // Several members may share the URL of a load balancer. Each round opens new connections, which may lead to members that
+        // have not responded yet.
         for (int round = 0; round < 4 * list.Members.Count && urls.Length > 0 && responses.Count < list.Members.Count; round++)
         {
             await using var calls = new DirectCalls(client);
@@ -35,7 +36,8 @@ internal static class MemberSurvey
                 continue;
             }
 
-            // A member that lacks the method says nothing about the others behind its URL.
+            // Try again only the URLs that may lead to several members and have not failed. "Unimplemented" does not count as a
+            // failure, because other members behind the same URL may have the method.
             urls = [.. urls.Where(url => errors.GetValueOrDefault(url) is null or { Code: StatusCode.Unimplemented }
                 && list.Members.Count(each => Has(each, url)) != 1)];
         }

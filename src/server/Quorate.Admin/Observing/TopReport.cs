@@ -12,10 +12,10 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
 {
     public static readonly string[] Sorts = ["share", "calls", "writes", "bytes", "time", "watchers"];
 
-    /// <summary>A folder is left out if the subfolders that are listed instead have this share of it.</summary>
+    /// <summary>A folder is not listed if its listed subfolders account for at least this share of its load.</summary>
     private const double NearlyAll = 0.95;
 
-    /// <summary>The share of all calls from which a key stands out.</summary>
+    /// <summary>A key is pointed out if it gets at least this share of all calls.</summary>
     private const double Hot = 0.05;
 
     private readonly CallLoadResponse[] _responses = [.. members.Select(each => each.Response).OfType<CallLoadResponse>()];

@@ -25,7 +25,9 @@ internal sealed class TopRow
     /// <summary>The largest parts of a caller's load.</summary>
     public IReadOnlyList<TopRow> Parts { get; init; } = [];
 
-    /// <summary>Members can cover different times, so each figure comes with its own.</summary>
+    /// <summary>
+    /// Members may have measured over periods of different lengths, so each figure comes with the length of its period.
+    /// </summary>
     public required IReadOnlyList<(Load Load, long Milliseconds)> Loads { get; init; }
 
     public long Sum(Func<Load, long> figure) => Loads.Sum(each => figure(each.Load));

@@ -10,12 +10,13 @@ namespace Quorate.Admin.Undo;
 internal static class LiveChanges
 {
     /// <summary>
-    /// Before 3.4.25 and 3.5.8, etcd reports its progress while it still has changes to send (spec 02 §7.5). It sends them every
-    /// 100 ms, so several reports without a change between them show the end there too.
+    /// How many progress reports in a row show that a watch has delivered all changes. One should be enough, but before 3.4.25
+    /// and 3.5.8, etcd reports its progress while it still has changes to send (spec 02 §7.5). It sends those every 100 ms, so
+    /// several reports without a change between them mean that none is left.
     /// </summary>
     private const int ReportsAtEnd = 3;
 
-    /// <summary>Five minutes without an answer.</summary>
+    /// <summary>The number of unanswered progress requests after which the watch is given up. They take five minutes.</summary>
     private const int MaxQuestions = 3000;
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(100);
@@ -31,7 +32,7 @@ internal static class LiveChanges
             yield break;
         }
 
-        // In fragments, because a revision may have a million changes.
+        // One revision may have a million changes, which would exceed the size limit of a single response.
         var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
         create.Fragment = true;
         using var watch = new WatchReader(live.Client, create, cancellation)

@@ -22,7 +22,10 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
     private const int PageBytes = 2 << 20;
     private const int MaxAttempts = 20;
 
-    /// <summary>Enough for a user who may write one key a second, after a transaction with 128 keys.</summary>
+    /// <summary>
+    /// The attempts for a call that a rate limit refuses. They last long enough for a user who may write one key per second, and
+    /// who has just written a transaction with 128 keys.
+    /// </summary>
     private const int MaxAttemptsAtRateLimit = 300;
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
@@ -56,8 +59,9 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
 
     /// <summary>Reads the keys at a revision in their order. The number of keys in a page adapts to their size.</summary>
     /// <remarks>
-    /// For each page, Go etcd counts all keys up to the end of the range, which takes quadratic time overall. So while many keys
-    /// remain, the range ends with a longer prefix of the last key, and it widens again when that prefix has been read.
+    /// For each page, Go etcd counts all keys up to the end of the requested range, so reading a large range takes quadratic
+    /// time. While many keys remain, this method therefore narrows the range to the keys that share one more byte with the last
+    /// key read. When it has read those, it returns to the wider range.
     /// </remarks>
     /// <param name="mayAdvance">After a compaction of the revision, read the remaining keys as they are then.</param>
     /// <exception cref="EtcdCompactedException">The revision is compacted.</exception>
@@ -119,7 +123,10 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
         (await RangeAsync(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false))
             .Kvs.FirstOrDefault();
 
-    /// <summary>Commits a transaction that only reads, or whose conditions fail once it has been applied.</summary>
+    /// <summary>
+    /// Commits a transaction, and repeats it if the response is lost. That is safe only if the transaction merely reads, or if
+    /// its own writes make its conditions fail, so that it cannot take effect twice.
+    /// </summary>
     public async Task<TxnResponse> CommitAsync(TxnRequest request, CancellationToken cancellation)
     {
         TxnResponse response = await RepeatAsync(() =>
@@ -159,7 +166,10 @@ internal sealed class LivePrefix(EtcdClient client, ByteString prefix)
         }
     }
 
-    /// <summary>Waits for the end of an election, and for a limit of writes. The first call fails at once.</summary>
+    /// <summary>
+    /// Repeats a call while the cluster elects a leader, or while a rate limit refuses it. Nothing is repeated until the cluster
+    /// has answered once, so that a wrong endpoint is reported at once.
+    /// </summary>
     private async Task<T> RepeatAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {
         for (int attempt = 1; ; attempt++)

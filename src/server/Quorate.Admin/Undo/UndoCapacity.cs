@@ -9,7 +9,9 @@ namespace Quorate.Admin.Undo;
 /// <summary>Checks before the first write that a plan fits into the limits of prefixes and into the quota.</summary>
 internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> limits)
 {
-    /// <summary>The usual remedy for a full prefix or database is the one thing that an undo cannot survive.</summary>
+    /// <summary>
+    /// Operators usually compact when a prefix or the database is full, but that discards the old revisions that an undo reads.
+    /// </summary>
     public const string CompactionWarning = "Do not compact to free space: without a backup, that destroys the old values";
 
     private readonly Growth[] _prefixes =
@@ -32,7 +34,9 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
         }
     }
 
-    /// <summary>Returns a sentence with the remedy for each obstacle. What the member does not tell is not checked.</summary>
+    /// <summary>
+    /// Returns a description and a remedy for each obstacle. A limit or quota that the member does not report is not checked.
+    /// </summary>
     public async Task<IReadOnlyList<string>> FindObstaclesAsync(CancellationToken cancellation)
     {
         List<string> obstacles = [.. _prefixes.Where(each => each.Peak > each.Limit.Max)
@@ -51,8 +55,9 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
         SpaceTotals.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
 
     /// <summary>
-    /// A leaf has whole pages and at least two rows, and is filled to nine tenths. A twentieth is added for the branches, because
-    /// an estimate that is too low would stop the writes of the whole cluster.
+    /// Estimates the space that a step takes in the database's B+ tree. A leaf of the tree occupies whole pages, holds at least
+    /// two rows, and is filled to 90%. Another 5% is added for the inner nodes. The estimate errs on the high side, because
+    /// exceeding the quota would stop the writes of the whole cluster.
     /// </summary>
     private static long StoredSizeOf(UndoStep step)
     {
@@ -84,7 +89,10 @@ internal sealed class UndoCapacity(EtcdClient client, IReadOnlyList<LimitInfo> l
             + ShellCommand.Format("etcdctl", "limit", "set", "prefix", limit.Subject.Wire.ToStringUtf8(), $"--{unit}={needed}");
     }
 
-    /// <summary>Go etcd has no limits, and some of its versions show the status only to root.</summary>
+    /// <summary>
+    /// Returns the result of a call, or null if the member will not give it: Go etcd has no limits for prefixes, and some of its
+    /// versions show the status only to root.
+    /// </summary>
     private static async Task<T?> IfToldAsync<T>(Task<T> call)
         where T : class
     {

@@ -17,7 +17,8 @@ internal sealed class UndoPlanner(LivePrefix live, UndoTarget target)
     /// <exception cref="OtherClusterException">The cluster has never been in the state of the target.</exception>
     public async IAsyncEnumerable<UndoStep> PlanAsync(long revision, [EnumeratorCancellation] CancellationToken cancellation)
     {
-        // Each step is guarded by the revision of its own key, so the present state may be read at any later revision.
+        // If the given revision is compacted meanwhile, the present state may be read at a later one. That is safe because each
+        // step is written only if its own key still has the revision that was read here.
         await using var present = new KeyCursor(live.ReadAsync(revision, mayAdvance: true, cancellation));
         await using var past = new KeyCursor(target.Pairs);
         await using KeyCursor? end = target.AtEnd is null ? null : new KeyCursor(target.AtEnd);
@@ -43,7 +44,11 @@ internal sealed class UndoPlanner(LivePrefix live, UndoTarget target)
 
     private static bool AreEqual(KeyValue? left, KeyValue? right) => left?.Value == right?.Value && left?.Lease == right?.Lease;
 
-    /// <summary>Clusters that were started with the same flags have the same ID, so only their keys tell them apart.</summary>
+    /// <summary>
+    /// Checks that the earlier state is really from this cluster. The cluster ID cannot show that, because clusters that were
+    /// started with the same flags have the same ID. But a key that was created by the target revision must be in that state with
+    /// the same creation revision, and must be equal there unless it was modified later.
+    /// </summary>
     private void CheckHistory(ByteString key, KeyValue? now, KeyValue? then)
     {
         if (!target.IsOfOtherCluster && now is not null && now.CreateRevision <= target.Revision
@@ -60,7 +65,8 @@ internal sealed class UndoPlanner(LivePrefix live, UndoTarget target)
             && !await IsAliveAsync(then.Lease, cancellation).ConfigureAwait(false);
         if (hasEnded && now?.Value == then!.Value)
         {
-            // Its owner has written it again with a new lease, or an earlier run has.
+            // The key already has the old value, only not the lease that has ended. Its owner, or an earlier run of this undo,
+            // has written it again, so there is nothing to restore.
             return null;
         }
 

@@ -8,7 +8,7 @@ namespace Quorate.Admin.Undo;
 /// Writes the steps of a plan. Each transaction has the condition that its keys are still as the plan showed them. A step that
 /// cannot be written is reported, and the others continue.
 /// </summary>
-/// <param name="newLeaseTtl">The time of a new lease for the keys whose lease has ended; null for no lease.</param>
+/// <param name="newLeaseTtl">The TTL of a new lease for the keys whose lease has ended; null for no lease.</param>
 /// <param name="report">Gets each step when it is done, with an action that tells whether it was written or skipped.</param>
 internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<UndoStep> report)
 {
@@ -95,7 +95,9 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
 
     private long LeaseOf(UndoStep step) => step.HasLeaseEnded ? NewLease : step.Then?.Lease ?? 0;
 
-    /// <summary>Each round writes the batch, or makes it smaller, or splits it.</summary>
+    /// <summary>
+    /// Writes a batch in one transaction. If that fails, it calls itself only with fewer steps, so the recursion ends.
+    /// </summary>
     private async Task WriteBatchAsync(UndoStep[] batch, CancellationToken cancellation)
     {
         if (batch.Length == 0)
@@ -116,14 +118,16 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied
             && batch.Any(step => step is { Then.Lease: not 0, HasLeaseEnded: false }))
         {
-            // A put with a lease needs the permission for all keys of that lease, also outside the prefix.
+            // A put with a lease needs the permission to write all keys of that lease, even those outside the prefix. The refusal
+            // may therefore concern only some steps, which splitting the batch finds.
             await SplitAsync(batch, UndoAction.SkipDenied, cancellation).ConfigureAwait(false);
             return;
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded
             && Array.FindIndex(batch, step => step.Then is not null) is > 0 and int firstPut)
         {
-            // A limit does not subtract the deletions of the same transaction.
+            // The cluster checks the limit of a prefix without counting the room that deletions in the same transaction would
+            // make, so the deletions are written first, in their own transaction.
             await WriteBatchAsync(batch[..firstPut], cancellation).ConfigureAwait(false);
             await WriteBatchAsync(batch[firstPut..], cancellation).ConfigureAwait(false);
             return;
@@ -145,7 +149,9 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
             return;
         }
 
-        // All conditions hold again if somebody has created one of the missing keys, and deleted it.
+        // A condition has failed, so the steps whose keys have changed are dropped. There may seem to be none: if somebody has
+        // created a missing key and deleted it again, its condition holds once more. The batch is then split, so that the retries
+        // still end.
         UndoStep[] rest = await RemoveChangedAsync(batch, cancellation).ConfigureAwait(false);
         await (rest.Length < batch.Length ? WriteBatchAsync(rest, cancellation)
             : SplitAsync(batch, UndoAction.SkipChanged, cancellation)).ConfigureAwait(false);
@@ -180,7 +186,8 @@ internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<
                 continue;
             }
 
-            // The transaction itself may have written the key, if its first answer was lost.
+            // The change may be our own: if the response to the transaction was lost, it was sent again, and then failed because
+            // of its first write. A key that has the planned state therefore counts as written.
             KeyValue? now = await live.ReadKeyAsync(step.Key, 0, cancellation).ConfigureAwait(false);
             bool isDone = now?.Value == step.Then?.Value && (now?.Lease ?? 0) == LeaseOf(step);
             LastRevision = isDone ? Math.Max(found.Header.Revision, now?.ModRevision ?? 0) : LastRevision;
