@@ -56,6 +56,7 @@ public sealed class ImportFileTests
     [InlineData("", "\e[?1h\e=Exported 2 keys at revision 57. By default, an import skips the 1 key with a lease.\r\n")]
     [InlineData("\e[?1h\e=Warning: a.profile expires in 3 days.\r\nPassword: \r\n", "Exported 2 keys at revision 57.")]
     [InlineData("{'level':'warn','msg':'unrecognized environment variable'}\r\n", "")]
+    [InlineData("Exported 2 keys at revision 57.\n", "")]
     public void The_messages_that_a_terminal_has_added_to_an_export_are_skipped(string before, string after) =>
         Assert.All([Encoding.UTF8, Encoding.Unicode], encoding =>
         {
@@ -115,7 +116,7 @@ public sealed class ImportFileTests
     [InlineData("{'keys':[{'key':'a','value':''},\n{'key':'a','value':''}]}", "line 2: the key 'a' is already in line 1")]
     [InlineData("{'prefix':'b','keys':[\n{'key':'a','value':''}]}", "line 2: the key 'a' does not begin with")]
     [InlineData("{'kvs':[{'key':'YQ=='}]}", "line 1: no key has a value")]
-    [InlineData(Exported + "\r\nExported 3 keys at revision 5.", "line 1: the summary after the JSON counts 3 keys")]
+    [InlineData(Exported + "\r\nExported 3 keys at revision 5.", "line 1: the line 'Exported 3 keys at revision 5.' does")]
     [InlineData(Exported + "\r\nExported 2 keys at rev", "line 2: invalid JSON")]
     [InlineData(Exported + "\r\nExported 2 keys at revision 5.\r\n" + Exported, "line 3: invalid JSON")]
     [InlineData(Exported + "\r\nError: context deadline exceeded\r\n", "line 2: invalid JSON")]

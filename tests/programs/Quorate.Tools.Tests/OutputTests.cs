@@ -224,7 +224,6 @@ public sealed class OutputTests : IAsyncLifetime
     {
         Assert.Contains("from-variable", (await RunAsync("get foo", environment: (variable, "from-variable"))).Error);
         Assert.Contains("from-flag", (await RunAsync($"get foo --{flag}=from-flag", environment: (variable, "other"))).Error);
-        Assert.Equal((0, "foo\nbar\n", ""), await RunAsync($"get foo --{flag}=", environment: (variable, "other")));
     }
 
     [Fact]

@@ -74,17 +74,17 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     {
         await PutAsync("/old=0", "/registry/old=0");
         string file = $$"""
-            {"keys":[{"key":"/a","value":""},{"key":"/b","value":""},{"key":"/c","value":""},{"key":"/d","value":""},
+            {"keys":[{"key":"/a","value":""},{"key":"/b","value":""},{"key":"/c","value":""},
             {"key":"{{key}}","value":"{{value.Replace("'", "\\\"", StringComparison.Ordinal)}}"},
             {"key":"/y","value":""},{"key":"/z","value":""}]}
             """;
-        Assert.Contains("Keys that look like Kubernetes objects: 2 of 9",
+        Assert.Contains("Keys that look like Kubernetes objects: 2 of 8",
             await RunAsync("import - -y --delete --all-keys", file));
 
-        // The member allows two keys in a transaction. Revision 4 has deleted /old, and revision 9 has deleted /registry/old.
-        Assert.Equal([4, 5, 5, 6, 7, 8, 8], (await _client.GetPrefixAsync("/")).Select(pair => pair.ModRevision));
-        Assert.Equal("/registry/old\n0\n", await RunAsync("get /registry/old --rev=8"));
-        Assert.Equal("", await RunAsync("get /registry/old --rev=9"));
+        // The member allows two keys in a transaction. Revision 4 has deleted /old, and revision 8 has deleted /registry/old.
+        Assert.Equal([4, 5, 5, 6, 7, 7], (await _client.GetPrefixAsync("/")).Select(pair => pair.ModRevision));
+        Assert.Equal("/registry/old\n0\n", await RunAsync("get /registry/old --rev=7"));
+        Assert.Equal("", await RunAsync("get /registry/old --rev=8"));
     }
 
     [Fact]

@@ -20,6 +20,7 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
 
     private readonly HashSet<string> _pairFields = [];
     private bool _hasValues;
+    private ExportSummary? _summary;
 
     /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line.</exception>
     public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokens.MaxTokenBytes, int maxValueBytes = MaxValueBytes)
@@ -40,7 +41,7 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
         }
     }
 
-    /// <summary>Whether etcdctl prints a line to standard error before the output of a command that succeeds.</summary>
+    /// <summary>Whether etcdctl prints a line to standard error even if the command then succeeds.</summary>
     private static bool IsWarningOrPrompt(string line) => line == "Password:"
         || line.StartsWith("Warning: ", StringComparison.Ordinal)
         || line.StartsWith("{\"level\":\"warn\",", StringComparison.Ordinal);
@@ -53,26 +54,27 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
     {
         try
         {
-            while (json.SkipMessage(IsWarningOrPrompt) is not null)
-            {
-                // Each round has skipped one line.
-            }
-
+            SkipMessages();
             ReadDocument();
+            SkipMessages();
+            Require((_summary?.Count ?? file.Count) == file.Count, $"the line \"{_summary}\" does not match the file, which has "
+                + $"{file.Count}; if you have added or removed keys on purpose, delete that line");
+            Require(json.Read() == JsonTokenType.None, "expected the end of the file");
         }
         catch (OutOfMemoryException)
         {
             throw json.Invalid("there is not enough memory to read this key and its value");
         }
+    }
 
-        if (json.SkipMessage(line => ExportSummary.Parse(line) is not null) is { } summary)
+    /// <summary>The summary may also precede the JSON, if standard output took a slower way into the file.</summary>
+    private void SkipMessages()
+    {
+        while (json.SkipMessage(line => IsWarningOrPrompt(line) || (_summary is null && ExportSummary.Parse(line) is not null))
+            is { } skipped)
         {
-            long exported = ExportSummary.Parse(summary)!.Count;
-            Require(exported == file.Count, $"the summary after the JSON counts {exported} keys, but the file has {file.Count}; "
-                + "if you have added or removed keys on purpose, delete the summary");
+            _summary ??= ExportSummary.Parse(skipped);
         }
-
-        Require(json.Read() == JsonTokenType.None, "expected the end of the file");
     }
 
     private void ReadDocument()

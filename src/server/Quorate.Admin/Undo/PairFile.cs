@@ -7,6 +7,8 @@ namespace Quorate.Admin.Undo;
 /// <summary>Key-value pairs in a temporary file, for more data than should be in memory.</summary>
 internal sealed class PairFile : IDisposable
 {
+    private const int HugeValueBytes = 32 << 20;
+
     private readonly FileStream _file = CreateTemporaryFile();
 
     /// <summary>The offset of the next write or read.</summary>
@@ -30,6 +32,12 @@ internal sealed class PairFile : IDisposable
     {
         Span<int> header = stackalloc int[3];
         _file.ReadExactly(MemoryMarshal.AsBytes(header));
+        if (header[1] > HugeValueBytes)
+        {
+            // A plan reads each pair several times. Left to itself, the runtime keeps all earlier copies of a huge value.
+            GC.Collect();
+        }
+
         byte[] bytes = new byte[header[0] + header[1]];
         _file.ReadExactly(bytes);
         KeyValue pair = KeyValue.Parser.ParseFrom(bytes.AsSpan(0, header[0]));
