@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.ComponentModel;
+using System.Globalization;
 using System.Text;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Replication;
@@ -16,13 +17,15 @@ namespace Quorate.Server.Operations;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class MemberMetrics
 {
-    private readonly MetricRegistry _registry = new();
+    private readonly MetricRegistry _registry;
     private readonly LabeledFamily<Counter> _reads;
     private readonly Gauge _reading;
+    private volatile IMember? _member;
 
     /// <param name="isExtensive">Whether to include histograms of the durations of gRPC calls.</param>
     public MemberMetrics(bool isExtensive = false)
     {
+        _registry = new MetricRegistry { IsObsolete = IsOfRemovedMember };
         _registry.Gauge("etcd_server_go_version", "Which version of the runtime is in use, as label, with the value 1.",
             "server_go_version", Environment.Version.ToString());
         RegisterServer();
@@ -48,6 +51,7 @@ public sealed partial class MemberMetrics
     /// <summary>Adds the metrics whose values are read from a member.</summary>
     public void Attach(IMember member)
     {
+        _member = member;
         _registry.Gauge("etcd_server_has_leader", "Whether a leader is known: 1 if so, else 0.",
             () => member.LeaderId != 0 ? 1 : 0);
         _registry.Gauge("etcd_server_is_leader", "Whether this member leads: 1 if so, else 0.", () => member.IsLeader ? 1 : 0);
@@ -153,6 +157,20 @@ public sealed partial class MemberMetrics
         member.Stalls.Where(stall => stall.Part == part).Select(stall => stall.Duration).DefaultIfEmpty().Max()
             is { Ticks: > 0 } longest
             ? Math.Round((member.Options.Time.GetUtcNow() - longest - DateTimeOffset.UnixEpoch).TotalSeconds) : 0;
+
+    /// <summary>
+    /// Whether a series is about a member that was removed. This is asked for each scrape, and not once at the removal, because a
+    /// snapshot can bring the removal too, and because a late message or the end of a transfer creates a series again. A removed
+    /// ID never returns, so no code counts in a dropped series that would be needed later.
+    /// </summary>
+    private bool IsOfRemovedMember(string label, string value, IMetric series)
+    {
+        // An alarm outlives the member that raised it, and must stay visible until it is disarmed.
+        bool namesMember = label is "To" or "From" or "Remote" or "peer"
+            || (label, series) is ("server_id", Gauge { Value: <= 0 });
+        return namesMember && ulong.TryParse(value, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id)
+            && _member?.Cluster.Removed.Contains(id) == true;
+    }
 
     private Counter Count(string name, string help) => _registry.Counter(name, help);
 

@@ -13,26 +13,38 @@ public sealed class LabeledFamily<TMetric>(string name, string help, MetricKind 
     : MetricFamily(name, help, kind)
     where TMetric : class, IMetric
 {
-    private readonly ConcurrentDictionary<string, TMetric> _series = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (string[] Values, TMetric Metric)> _series = new(StringComparer.Ordinal);
 
-    public IEnumerable<TMetric> Series => _series.Values;
+    public IEnumerable<TMetric> Series => _series.Values.Select(series => series.Metric);
 
     /// <summary>Returns the series for these label values. Code that counts often should keep the result.</summary>
-    public TMetric With(params ReadOnlySpan<string> values) =>
-        _series.GetOrAdd(Labels.Text(Name, labelNames, values), _ => create());
+    public TMetric With(params ReadOnlySpan<string> values)
+    {
+        string labels = Labels.Text(Name, labelNames, values);
+        return _series.TryGetValue(labels, out (string[] Values, TMetric Metric) known) ? known.Metric
+            : _series.GetOrAdd(labels, (values.ToArray(), create())).Metric;
+    }
 
     public void Remove(params ReadOnlySpan<string> values) => _series.TryRemove(Labels.Text(Name, labelNames, values), out _);
 
     public override void Write(MetricText text)
     {
-        if (_series.IsEmpty)
+        bool hasHead = false;
+        foreach ((string labels, (string[] values, TMetric metric)) in
+            _series.ToArray().OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
-            return;
-        }
+            if (IsObsolete is { } isObsolete && labelNames.Where((label, at) => isObsolete(label, values[at], metric)).Any())
+            {
+                _series.TryRemove(labels, out _);
+                continue;
+            }
 
-        text.Head(Name, Help, Kind);
-        foreach ((string labels, TMetric metric) in _series.OrderBy(pair => pair.Key, StringComparer.Ordinal))
-        {
+            if (!hasHead)
+            {
+                text.Head(Name, Help, Kind);
+                hasHead = true;
+            }
+
             metric.Write(text, Name, labels);
         }
     }

@@ -12,6 +12,9 @@ public abstract class MetricFamily(string name, string help, MetricKind kind)
 
     public MetricKind Kind => kind;
 
+    /// <inheritdoc cref="MetricRegistry.IsObsolete"/>
+    internal Func<string, string, IMetric, bool>? IsObsolete { get; set; }
+
     /// <summary>Writes the series sorted by their labels. Without any series, writes nothing.</summary>
     public abstract void Write(MetricText text);
 }

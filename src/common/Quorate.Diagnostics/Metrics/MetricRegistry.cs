@@ -11,6 +11,12 @@ public sealed class MetricRegistry
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
 
+    /// <summary>
+    /// Says whether a series is no longer needed, given the name and the value of one of its labels. Such a series is dropped
+    /// when the metrics are written. Families whose series a function returns are not affected.
+    /// </summary>
+    internal Func<string, string, IMetric, bool>? IsObsolete { get; init; }
+
     /// <summary>Adds a counter without labels, which starts at 0.</summary>
     public Counter Counter(string name, string help) => Counters(name, help).With();
 
@@ -64,6 +70,7 @@ public sealed class MetricRegistry
     private T Add<T>(T family)
         where T : MetricFamily
     {
+        family.IsObsolete = IsObsolete;
         lock (_lock)
         {
             _families.Add(family.Name, family);
