@@ -27,6 +27,7 @@ internal static class ProgramHost
         }
 
         UnusedSignals.IgnoreAll();
+        VisibleWriter.WrapStandardError();
         return RunAndReport(program);
     }
 
@@ -70,7 +71,7 @@ internal static class ProgramHost
         }
 
         Console.SetOut(new StreamWriter(Console.OpenStandardOutput(), utf8) { AutoFlush = true, NewLine = "\n" });
-        Console.SetError(new StreamWriter(Console.OpenStandardError(), utf8) { AutoFlush = true, NewLine = "\n" });
+        VisibleWriter.WrapStandardError();
         return mayBeService ? WindowsService.Run(program) : program();
     }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Diagnostics.Text;
 
 namespace Quorate.CommandLine;
 
@@ -40,7 +41,7 @@ public sealed class Table(params string[] columns)
     /// <summary>Formats the table without borders, with one line for each row and left-aligned cells.</summary>
     internal string ToColumns()
     {
-        string[][] rows = [[.. columns.Select(Header)], .. _rows];
+        string[][] rows = [[.. columns.Select(Header)], .. _rows.Select(row => Array.ConvertAll(row, VisibleText.OneLine))];
         int[] widths = [.. columns.Select((_, at) => rows.Max(row => row[at].Length))];
         return string.Concat(rows.Select(row =>
             string.Join("  ", row.Select((cell, at) => cell.PadRight(widths[at]))).TrimEnd() + "\n"));
@@ -68,7 +69,8 @@ public sealed class Table(params string[] columns)
     /// <summary>Splits the text of a wide cell into lines at its spaces.</summary>
     private static string[] Lines(string cell)
     {
-        cell = cell.Trim();
+        // Escapes make a cell wider, so they must be in place before it is measured.
+        cell = VisibleText.Lines(cell.Trim());
         if (cell.Length <= WrapWidth || !cell.Contains(' ', StringComparison.Ordinal))
         {
             return cell.Split('\n');

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Text;
 
 namespace Quorate.Tools;
 
@@ -48,7 +49,7 @@ internal sealed class ConsoleProgress : IDisposable
     {
         lock (_lock)
         {
-            Console.Error.Write(_isDrawn ? ClearLine : "");
+            VisibleWriter.RawError.Write(_isDrawn ? ClearLine : "");
             _isDrawn = false;
             write();
         }
@@ -70,7 +71,7 @@ internal sealed class ConsoleProgress : IDisposable
             string line = string.Join("; ", ((string[])[Status, work]).Where(part => part.Length > 0));
             if (_isTerminal && (_isDrawn || line.Length > 0))
             {
-                Console.Error.Write(ClearLine + line);
+                VisibleWriter.RawError.Write(ClearLine + VisibleText.OneLine(line));
                 _isDrawn = true;
             }
             else if (work.Length > 0)

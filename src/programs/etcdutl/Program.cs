@@ -5,7 +5,7 @@ return ProgramHost.Run(Run, mayBeService: true);
 
 int Run()
 {
-    using var output = new StreamWriter(StandardOutput.Open()) { NewLine = "\n" };
-    Console.SetOut(output);
+    using var output = new StreamWriter(StandardOutput.Open());
+    Console.SetOut(new VisibleWriter(output));
     return UtlProgram.Run(ProgramArguments.Exact(args));
 }

@@ -90,7 +90,7 @@ public sealed class ClusterVerdictTests
     public void ClusterVerdict_reports_each_finding_of_the_members_once_and_faults_first()
     {
         Concern shared = new(ConcernKind.SettingsDiffer, 0, "shared"), fault = new(ConcernKind.PeerUnreachable, 0xa1, "fault");
-        Concern later = Concern.From(new() { Kind = 1000, Text = "la\u001bter" });
+        Concern later = Concern.From(new() { Kind = 1000, Text = "later" });
         MemberObservation[] members =
         [
             Member('R', 0) with { Findings = [shared, later] }, Member('R', 1),

@@ -29,7 +29,7 @@ public sealed class RotationProgressTests
                 Generation = state[0] - '0',
                 Fingerprint = state[..2],
                 TrustsPrevious = state.Contains('+'),
-                PreviousCallers = { state.Where(letter => letter == '!').Select(_ => "app\e at 10.0.0.7") },
+                PreviousCallers = { state.Where(letter => letter == '!').Select(_ => "app at 10.0.0.7") },
             },
         })];
 

@@ -136,6 +136,33 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.EndsWith("\nSpares: s1 (b).\n", output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("member status", @"z\u202e\u009b\n")]
+    [InlineData("member status -w table", @"z\u202e\u009b\n")]
+    [InlineData("member status -w json", "\"zone\":\"z\\u202e\\u009b\\n\"")]
+    [InlineData("member status -w fields", @"m\u2067")]
+    [InlineData("member list", @"started, m\u2067, ")]
+    [InlineData("member list -w json", "\"name\":\"m\\u2067\"")]
+    public async Task Invisible_characters_in_names_and_zones_are_escaped_in_each_format(string line, string shown)
+    {
+        _members[0].Name = "m\u2067";
+        _contacts.Response = new() { Header = s_header, Zone = "z\u202e\u009b\n" };
+        _contacts.Response.Spares.Add(new Spare { Name = "s\u202e", Zone = "\e[2J", Obstacle = "it is\rsmall" });
+
+        string output = (await RunAsync(line)).Output;
+
+        Assert.Contains(shown, output, StringComparison.Ordinal);
+        Assert.DoesNotMatch("[^\n -~]", output);
+    }
+
+    [Fact]
+    public async Task Columns_stay_aligned_behind_an_escaped_name()
+    {
+        _members[0].Name = "m\u202e";
+
+        Assert.Matches(@"\nNAME     ID .*\nm\\u202e  a1 ", (await RunAsync("member status")).Output);
+    }
+
     [Fact]
     public async Task Member_status_exits_with_code_8_if_the_leader_commits_nothing()
     {

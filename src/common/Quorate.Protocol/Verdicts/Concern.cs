@@ -27,10 +27,10 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
 
     public override string ToString() => Command is null ? $"{Text}." : $"{Text}: {Command}";
 
-    /// <summary>Reads a finding of a member. It is printed to terminals, so control characters are dropped.</summary>
+    /// <summary>Reads a finding of a member. A kind that only a later release knows becomes "other".</summary>
     internal static Concern From(MemberFinding finding) =>
         new(Enum.IsDefined((ConcernKind)finding.Kind) ? (ConcernKind)finding.Kind : ConcernKind.Other, finding.MemberId,
-            string.Concat(finding.Text.Where(letter => !char.IsControl(letter))));
+            finding.Text);
 
     internal MemberFinding ToFinding() => new() { Kind = (int)Kind, MemberId = MemberId, Text = Text };
 

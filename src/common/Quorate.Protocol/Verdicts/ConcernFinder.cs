@@ -123,7 +123,7 @@ internal static class ConcernFinder
         Contact? dial = cluster.Members.SelectMany(each => each.Report.Contacts)
             .Where(each => each.MemberId == member.Id && each.DialError.Length > 0)
             .MaxBy(each => each.IsTlsRefused);
-        string error = dial is null ? "" : $" ({string.Concat(dial.DialError.Where(letter => !char.IsControl(letter)))})";
+        string error = dial is null ? "" : $" ({dial.DialError})";
         if (dial is { IsTlsRefused: true } && member.Condition != MemberCondition.Unstarted)
         {
             string remedy = cluster.Members.Any(each => each.Secret is not null)

@@ -51,8 +51,6 @@ internal sealed class Placement(ClusterVerdict cluster)
         _ => "unfit",
     };
 
-    public static string Printable(string text) => string.Concat(text.Where(letter => !char.IsControl(letter)));
-
     /// <summary>Returns sentences to show with the verdict, about what keeps spares from replacing a voter.</summary>
     public IEnumerable<string> DescribeObstacles()
     {
@@ -64,26 +62,26 @@ internal sealed class Placement(ClusterVerdict cluster)
 
         foreach (Spare spare in Spares.Where(each => each is not ({ Obstacle: Drained } or { Obstacle: "", Doubt: "" })))
         {
-            yield return Printable(spare.Obstacle.Length > 0 ? $"The spare {spare.Name} takes no seat: {spare.Obstacle}."
-                : $"The spare {spare.Name} goes last: {spare.Doubt}.");
+            yield return spare.Obstacle.Length > 0 ? $"The spare {spare.Name} takes no seat: {spare.Obstacle}."
+                : $"The spare {spare.Name} goes last: {spare.Doubt}.";
         }
     }
 
     public IEnumerable<string> DescribeChanges() =>
-        Changes.Select(change => Printable($"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}."));
+        Changes.Select(change => $"{Text(TimeSpan.FromMilliseconds(change.AgeMs))} ago, the leader {change.Text}.");
 
     /// <summary>
     /// Returns sentences about zones, leader priorities, spares and automatic changes; none if the cluster uses none of them.
     /// </summary>
-    public IEnumerable<string> Describe() => Sentences().Select(Printable).Concat(DescribeChanges());
+    public IEnumerable<string> Describe() => Sentences().Concat(DescribeChanges());
 
     /// <summary>
     /// Returns a concern if the loss of one zone would cost the quorum. It is not raised while a voter is down, because that
     /// voter, and not the distribution over zones, then needs attention.
     /// </summary>
     public Concern? FindConcern() => CriticalZones is [_, ..] zones && cluster.VotersUp == cluster.Voters && cluster.Voters > 2
-        ? new Concern(ConcernKind.ZoneCritical, 0, Printable($"Too many voters are in zone {string.Join(" and ", zones)}. "
-            + "Spread them over at least three zones, by replacing one at a time"))
+        ? new Concern(ConcernKind.ZoneCritical, 0, $"Too many voters are in zone {string.Join(" and ", zones)}. "
+            + "Spread them over at least three zones, by replacing one at a time")
         : null;
 
     private IEnumerable<string> Sentences()

@@ -34,8 +34,7 @@ internal static class RotationProgress
 
     private static Concern Retirement(IReadOnlyList<MemberObservation> members, MemberObservation[] holders)
     {
-        string callers = string.Concat(string.Join(", ", holders.SelectMany(member => member.Secret!.PreviousCallers).Distinct())
-            .Where(letter => !char.IsControl(letter)));
+        string callers = string.Join(", ", holders.SelectMany(member => member.Secret!.PreviousCallers).Distinct());
         if (callers.Length > 0)
         {
             return new Concern(ConcernKind.SecretRotation, 0, $"The previous CAs are still used by {callers}. Issue new "

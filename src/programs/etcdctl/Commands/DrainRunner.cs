@@ -27,16 +27,15 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
         while (await AskAsync(_direct).ConfigureAwait(false) is { Outcome: not Outcome.Done } state)
         {
             moved = state.Outcome == Outcome.Moving ? Stopwatch.GetTimestamp() : moved;
-            string reason = Placement.Printable(state.Reason);
             if ((state.Outcome != Outcome.Moving && Stopwatch.GetElapsedTime(moved) >= wait)
                 || Stopwatch.GetElapsedTime(begun) >= timeout)
             {
-                throw new CommandException(ExitCodes.Error, $"{name} is not drained, so do not destroy it: {reason}");
+                throw new CommandException(ExitCodes.Error, $"{name} is not drained, so do not destroy it: {state.Reason}");
             }
 
-            if (reason != shown)
+            if (state.Reason != shown)
             {
-                await Console.Error.WriteLineAsync($"Waiting: {shown = reason}").ConfigureAwait(false);
+                await Console.Error.WriteLineAsync($"Waiting: {shown = state.Reason}").ConfigureAwait(false);
             }
 
             if (state.Outcome == Outcome.NotLeader)

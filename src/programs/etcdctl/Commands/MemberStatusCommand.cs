@@ -1,6 +1,7 @@
 using System.Globalization;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Text;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol.Verdicts;
 
@@ -37,14 +38,15 @@ internal static class MemberStatusCommand
         if (isForPeople)
         {
             IEnumerable<string> advice = verdict.Concerns.Select(each => $"{each}").Concat(verdict.Placement.DescribeObstacles());
-            printer.Line($"The cluster {verdict.Summary}.{string.Concat(advice.Select(each => $"\n- {each}"))}\n");
+            string list = string.Concat(advice.Select(each => $"\n- {VisibleText.OneLine(each)}"));
+            printer.Line($"The cluster {verdict.Summary}.{list}\n");
         }
 
         printer.Print(null, () => printer.Write(TableOf(verdict).ToColumns()), json => WriteJson(json, verdict, context.IsHex),
             () => PrintFields(printer, verdict), () => TableOf(verdict));
         if (isForPeople && verdict.Placement.Describe().ToArray() is [_, ..] sentences)
         {
-            printer.Line($"\n{string.Join('\n', sentences)}");
+            printer.Line($"\n{string.Join('\n', sentences.Select(VisibleText.OneLine))}");
         }
 
         return verdict switch
@@ -84,7 +86,7 @@ internal static class MemberStatusCommand
         bool hasZones = verdict.Members.Any(member => member.Zone.Length > 0) || spares.Any(spare => spare.Zone.Length > 0);
         bool hasPriorities = verdict.Members.Any(member => member.Report.LeaderPriority != 0);
         string[] Row(IEnumerable<string> cells, string zone, string priority) => [.. cells
-            .Concat(hasZones ? [zone.Length > 0 ? Placement.Printable(zone) : Unknown] : [])
+            .Concat(hasZones ? [zone.Length > 0 ? zone : Unknown] : [])
             .Concat(hasPriorities ? [priority] : [])];
 
         var table = new Table(Row(s_columns, "Zone", "Priority"));
@@ -95,7 +97,7 @@ internal static class MemberStatusCommand
 
         foreach (Spare spare in spares)
         {
-            string[] known = [Placement.Printable(spare.Name), Unknown, "spare", Placement.StateOf(spare)];
+            string[] known = [spare.Name, Unknown, "spare", Placement.StateOf(spare)];
             table.Add(Row(known.Concat(Enumerable.Repeat(Unknown, s_columns.Length - known.Length)), spare.Zone, Unknown));
         }
 

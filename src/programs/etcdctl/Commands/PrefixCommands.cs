@@ -38,10 +38,10 @@ internal static class PrefixCommands
     private static async Task<int> RunAsync(CtlContext context, Func<PrefixContext, Task<int>> run)
     {
         using var progress = new ConsoleProgress(Console.Error.WriteLine);
-        await using var output = new StreamWriter(Printer.Output, leaveOpen: true) { NewLine = "\n" };
+        await using var output = new StreamWriter(Printer.Output, leaveOpen: true);
         using StreamReader? keyboard = Input.IsTerminal ? new StreamReader(Input.Source, leaveOpen: true) : null;
         return await run(new PrefixContext("etcdctl", context.Flags, context.Arguments,
-            new(output, Console.Error, keyboard, progress)
+            new(new VisibleWriter(output), Console.Error, keyboard, progress)
             {
                 MergesStreams = !Console.IsOutputRedirected && !Console.IsErrorRedirected,
             },

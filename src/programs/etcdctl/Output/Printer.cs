@@ -1,6 +1,7 @@
 using System.Text;
 using Google.Protobuf;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -83,9 +84,10 @@ internal sealed class Printer
         }
     }
 
+    /// <summary>Writes text or JSON, with invisible characters escaped. Keys and values go through <see cref="Bytes"/>.</summary>
     public void Write(string text)
     {
-        _output.Write(Encoding.UTF8.GetBytes(text));
+        _output.Write(Encoding.UTF8.GetBytes(VisibleText.Lines(text)));
         if (!_isPrinting)
         {
             _output.Flush();

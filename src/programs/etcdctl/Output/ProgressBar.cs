@@ -1,4 +1,5 @@
 using System.Globalization;
+using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.Output;
 
@@ -35,7 +36,7 @@ internal sealed class ProgressBar : IDisposable
         {
             double share = Math.Clamp(_share(), 0, 1);
             string bar = new string('=', (int)(share * Width)).PadRight(Width);
-            Console.Error.Write(string.Create(CultureInfo.InvariantCulture, $"\r [{bar}] {share * 100,3:0}%"));
+            VisibleWriter.RawError.Write(string.Create(CultureInfo.InvariantCulture, $"\r [{bar}] {share * 100,3:0}%"));
         }
     }
 }

@@ -4,8 +4,8 @@ using System.Text;
 namespace Quorate.Etcdctl.Output;
 
 /// <summary>
-/// Escapes control characters in the output to a terminal, for example as \x1b. Otherwise a key or a name written by somebody
-/// else could change what the terminal shows or does. Line breaks and tabs are kept.
+/// Keeps keys and values, which are printed as raw bytes, from controlling a terminal. It escapes control characters and invalid
+/// UTF-8, for example as \x1b, and keeps line breaks and tabs. All other output is text, which the printer has escaped already.
 /// </summary>
 internal sealed class TerminalStream(Stream terminal) : Stream
 {

@@ -1,5 +1,6 @@
 using System.Text;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Text;
 
 namespace Quorate.Etcdctl.Terminal;
 
@@ -11,10 +12,9 @@ internal static class LiveScreen
 
     private static readonly Stream s_output = StandardOutput.Open();
 
-    /// <param name="text">Must contain no control character except for line feeds.</param>
     public static void Show(string text)
     {
-        s_output.Write(Encoding.UTF8.GetBytes(Home + EraseBelow + text));
+        s_output.Write(Encoding.UTF8.GetBytes(Home + EraseBelow + VisibleText.Lines(text)));
         s_output.Flush();
     }
 }

@@ -24,6 +24,12 @@ public sealed class LogTests : IDisposable
         Assert.Equal(expected + "\n", line.Replace(time, "TIME", StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Invisible_characters_are_escaped_in_the_message_and_the_fields(bool isConsole) =>
+        Assert.Matches(@"é\\u202e.*zone.*שלום\\u2066", Written(isConsole, log => log.Warn("é\u202e", ("zone", "שלום\u2066"))));
+
     [Fact]
     public void The_console_log_format_puts_the_logger_name_in_its_own_column() =>
         Assert.EndsWith("\tinfo\traft\tquorate/server\tmessage\n",
