@@ -116,7 +116,10 @@ internal sealed class Peer : IAsyncDisposable
     /// <param name="reason">The error, for the log.</param>
     public void SetInactive(string reason) => SetInactive(reason, Volatile.Read(ref _url));
 
-    /// <param name="turn">The place of the URL that has failed. Requests that fail together must not skip the next one.</param>
+    /// <param name="turn">
+    /// The value of <c>_url</c> with which the request began. It advances only from that value, so that several requests that
+    /// fail at the same URL do not skip the next one.
+    /// </param>
     private void SetInactive(string reason, int turn)
     {
         _lastFailure = reason;
@@ -134,8 +137,8 @@ internal sealed class Peer : IAsyncDisposable
     private string ToHttp(string url) => url.Length > 0 ? _transport.Sockets.ToHttp(url) : "";
 
     /// <summary>
-    /// Queues a message. Returns false if it was dropped because the queue is full. It must not take another way then, because it
-    /// would arrive before earlier messages.
+    /// Queues a message on its stream, or for a POST request if there is no stream. Returns false if the queue is full and the
+    /// message was dropped. It is not posted instead, because it would then overtake the messages in the queue.
     /// </summary>
     public bool TrySend(Message message)
     {
@@ -196,7 +199,9 @@ internal sealed class Peer : IAsyncDisposable
             place?.Dispose();
             Volatile.Write(ref place, stream);
 
-            // Another program may have replaced the peer. Only a stream from it tells what it understands.
+            // The peer has reconnected, so its process may now be Go etcd or an older release. Only the response to a stream that
+            // this member opens says whether it checks the terms of proposals. Unless such a stream is still open, assume that it
+            // does not.
             _honoursProposalTerms &= _evidence.HasStream;
         }
 
@@ -285,13 +290,17 @@ internal sealed class Peer : IAsyncDisposable
             $"the server responding with status {(int)response.StatusCode} is not a member of an etcd cluster");
         if (cluster != _transport.Identity.ClusterId)
         {
-            // Start scripts wait for exactly this error (spec 06 §13).
+            // Other programs wait for these exact texts (spec 06 §13). etcd logs the warning for a refused stream, and the error
+            // for a refused POST request. A member may have no message to post, so either refusal causes both lines here.
             const string Mismatch = "cluster ID mismatch";
             if (IsLineDue(ref _lastForeignCluster))
             {
+                (string, object?) peer = ("remote-peer-id", Id.ToString("x"));
+                (string, object?) theirs = ("remote-peer-cluster-id", cluster.ToString("x"));
+                (string, object?) ours = ("local-member-cluster-id", _transport.Identity.ClusterId.ToString("x"));
                 _transport.Log.Warn("request sent was ignored by remote peer due to cluster ID mismatch",
-                    ("remote-peer-id", Id.ToString("x")), ("remote-peer-cluster-id", cluster.ToString("x")), _transport.Log.Local,
-                    ("local-member-cluster-id", _transport.Identity.ClusterId.ToString("x")), ("error", Mismatch));
+                    peer, theirs, _transport.Log.Local, ours, ("error", Mismatch));
+                _transport.Log.Error("request sent was ignored due to cluster ID mismatch", peer, theirs, ours);
             }
 
             throw new HttpRequestException(Mismatch);
@@ -364,7 +373,10 @@ internal sealed class Peer : IAsyncDisposable
         }
     }
 
-    /// <summary>Keeps a stream open. After one that has lasted, it dials again at once to learn if the peer still runs.</summary>
+    /// <summary>
+    /// Keeps a stream from the peer open. When a stream that was open for a while ends, it dials again without a pause, because a
+    /// refused connection is the quickest sign that the peer has stopped.
+    /// </summary>
     private async Task DialAsync(string name, bool isAppendStream)
     {
         TimeSpan pause = s_redialInterval;
@@ -449,7 +461,10 @@ internal sealed class Peer : IAsyncDisposable
     private static string NameOf(bool isAppendStream) => isAppendStream ? "stream MsgApp v2" : "stream Message";
 
     /// <summary>Passes all complete messages to the member, which handles them in one step.</summary>
-    /// <param name="lineage">The peer's. This member may learn its own only while the stream is open.</param>
+    /// <param name="lineage">
+    /// The peer's lineage. It is checked for each delivery, because this member may learn its own lineage only after the stream
+    /// has opened.
+    /// </param>
     private void Deliver(ref ReadOnlySequence<byte> bytes, AppendStreamCodec? appends, Lineage? lineage)
     {
         CheckLineage(lineage);

@@ -51,7 +51,7 @@ public sealed class MismatchLogTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_peer_of_another_cluster_is_logged_with_etcds_cluster_ID_mismatch_message()
+    public async Task A_peer_of_another_cluster_is_logged_with_etcds_cluster_ID_mismatch_messages()
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
@@ -62,6 +62,9 @@ public sealed class MismatchLogTests : IAsyncDisposable
 
         await _log.LineAsync("\"msg\":\"request sent was ignored by remote peer due to cluster ID mismatch\"",
             "\"remote-peer-cluster-id\":\"abc\"", "\"error\":\"cluster ID mismatch\"");
+        await _log.LineAsync("\"level\":\"error\"", "\"msg\":\"request sent was ignored due to cluster ID mismatch\","
+            + "\"remote-peer-id\":\"5\",\"remote-peer-cluster-id\":\"abc\","
+            + $"\"local-member-cluster-id\":\"{_machine.Running.ClusterId:x}\"}}");
     }
 
     private static ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellation) =>
