@@ -26,7 +26,7 @@ internal static class VerdictMetrics
 
     private static IEnumerable<(string[] Labels, double Value)> CountConcerns(ClusterVerdict verdict)
     {
-        // Only a client has endpoints.
+        // A silent endpoint is left out, because only a client can find one. A member has no list of endpoints.
         foreach (ConcernKind kind in Enum.GetValues<ConcernKind>())
         {
             if (kind != ConcernKind.SilentEndpoint)

@@ -74,7 +74,7 @@ internal static class CallRoutes
         ["omitted"] = Math.Max(0, rows.Length - limit),
         ["rows"] = new JsonArray([.. rows.Take(limit).Select(row => new JsonObject
         {
-            // The exact user and prefix are for links.
+            // The page needs the unescaped user and prefix for its links. The other fields are for display.
             ["user"] = row.Name,
             ["prefix"] = row.Prefix.ToBase64(),
             ["isTruncated"] = row.IsTruncated,

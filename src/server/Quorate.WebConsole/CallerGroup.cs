@@ -1,6 +1,9 @@
 namespace Quorate.WebConsole;
 
-/// <summary>Each group has limits of its own, so that neither strangers nor ordinary users can lock root out.</summary>
+/// <summary>
+/// The kinds of users of a member's console. Each kind has its own queue of requests, so that neither users without a login nor
+/// ordinary users can keep root waiting.
+/// </summary>
 internal enum CallerGroup
 {
     Strangers,

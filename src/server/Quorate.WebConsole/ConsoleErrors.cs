@@ -13,7 +13,10 @@ internal static class ConsoleErrors
 
     public static EtcdException ReadOnly() => new(StatusCode.PermissionDenied, "this console is read-only");
 
-    /// <summary>Whether the cluster or the request is the cause.</summary>
+    /// <summary>
+    /// Whether an error is caused by the cluster or the request, and so is shown on the page. Any other error is a bug in the
+    /// host.
+    /// </summary>
     public static bool IsForPage(Exception error) =>
         error is EtcdException or RpcException or ArgumentException or FormatException or JsonException;
 

@@ -17,7 +17,10 @@ internal static class ConsoleRoutes
     private const int MaxWaitingLines = 64;
     private const int MaxReports = 2;
 
-    /// <summary>Empty lines keep proxies from closing the connection, and only a write shows that a page has gone.</summary>
+    /// <summary>
+    /// An empty line is sent at this interval. It keeps proxies from closing an idle connection, and its failure is the only sign
+    /// that the page was closed.
+    /// </summary>
     private static readonly TimeSpan s_heartbeat = TimeSpan.FromMilliseconds(250);
 
     private static readonly RouteQueue s_undo = new(1);
@@ -52,7 +55,8 @@ internal static class ConsoleRoutes
 
             if (route.Queue == s_undo && caller.Group == CallerGroup.Strangers)
             {
-                // This call refuses a stranger before its large request is read.
+                // If authentication is on, this call fails for a user who is not logged in. So that user is refused before the
+                // large request is read into memory.
                 await caller.Client.ListMembersAsync(cancellation);
             }
 

@@ -65,7 +65,7 @@ internal static class MemberRoutes
         ulong id = call.MemberId();
         MemberListResponse list = await ReadMembersAsync(call);
 
-        // A replacement may wait for a long time before its first change is refused.
+        // Check the permission now. The members check it only at the first change, which may come after a long wait.
         if (!await call.Caller.IsRootAsync())
         {
             throw EtcdErrors.PermissionDenied;

@@ -9,15 +9,19 @@ using Quorate.Protocol;
 namespace Quorate.WebConsole;
 
 /// <summary>
-/// Makes a call at one given member. A URL proves nothing, because members may share it behind a load balancer. So the call goes
-/// over a connection at which the member has told its id, and which is never dialled again.
+/// Makes a call at one given member. Its URL may lead to another member, because members can share a URL behind a load balancer.
+/// So the call is sent over a connection on which the member has already reported its ID. That connection is never reopened,
+/// since a new one could lead elsewhere.
 /// </summary>
 internal sealed class RelayRoute(ConsoleCall call, JsonMethod method, byte[] request, MemberListResponse cluster, Member target)
 {
-    /// <summary>A URL that leads to the same other member so often is taken to lead nowhere else.</summary>
+    /// <summary>The search gives up on a URL after this many connections to it have led to the same wrong member.</summary>
     private const int MaxRepeats = 8;
 
-    /// <summary>How often a connection must lead to the member before a change. Some proxies balance single calls.</summary>
+    /// <summary>
+    /// Before a call that changes something, this many requests on the connection must be answered by the right member. One is
+    /// not enough, because some proxies choose a member for each request.
+    /// </summary>
     private const int Proofs = 16;
 
     private readonly List<string> _reasons = [];
@@ -50,7 +54,8 @@ internal sealed class RelayRoute(ConsoleCall call, JsonMethod method, byte[] req
             }
             catch (RpcException error) when (ClusterConnection.IsStale(error.Status.Detail))
             {
-                // A member that has started from a snapshot does not know earlier tokens. The page's own login is still good.
+                // A member that has started from a snapshot does not know tokens that were issued before. The token still works
+                // at the host, so report an error that does not make the page ask for a login.
                 if (!isFirst || !client.ForgetToken(token))
                 {
                     throw new EtcdException(StatusCode.FailedPrecondition,
@@ -112,7 +117,7 @@ internal sealed class RelayRoute(ConsoleCall call, JsonMethod method, byte[] req
             return await SendAsync(line);
         }
 
-        // A member's endpoint for itself would mean nothing to the user.
+        // Leave out the placeholder address by which a member calls itself, because it would mean nothing to the user.
         if (call.Caller.Flags is not null || target.ClientURLs.Contains(url))
         {
             _reasons.Add($"{url} {reason}");

@@ -6,7 +6,10 @@ namespace Quorate.WebConsole;
 /// <summary>Parses the body of a page's request.</summary>
 internal static class RequestJson
 {
-    /// <summary>A document needs 12 bytes for each token. The largest request, 128 steps of an undo, has half as many.</summary>
+    /// <summary>
+    /// Bounds the memory for parsing, since a JsonDocument needs 12 bytes for each token. The largest valid request, with 128
+    /// steps of an undo, has about half this many tokens.
+    /// </summary>
     private const int MaxTokens = 8192;
 
     private const string InvalidText = "the request has invalid UTF-8 or a lone surrogate";

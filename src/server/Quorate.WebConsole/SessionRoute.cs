@@ -5,7 +5,10 @@ using Quorate.Client.Connections;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Tells a page who its user is, and whether the cluster has a leader. It needs no login, which needs one.</summary>
+/// <summary>
+/// Tells a page who its user is, and whether the cluster has a leader. The route works without a login, because nobody can log in
+/// while there is no leader.
+/// </summary>
 internal static class SessionRoute
 {
     public static async Task<JsonObject> DescribeAsync(ConsoleCall call)

@@ -13,7 +13,9 @@ internal static class UndoJson
 {
     private const int MaxSteps = 128;
 
-    /// <summary>Writes a value without a string, which would have almost three times its size.</summary>
+    /// <summary>
+    /// Writes bytes as base64 directly to the output. A string in between would need almost three times the memory of the value.
+    /// </summary>
     private static readonly JsonTypeInfo<ReadOnlyMemory<byte>> s_base64 =
         JsonMetadataServices.CreateValueInfo<ReadOnlyMemory<byte>>(new() { TypeInfoResolver = JsonTypeInfoResolver.Combine() },
             JsonMetadataServices.ReadOnlyMemoryByteConverter);

@@ -14,13 +14,21 @@ namespace Quorate.Server.Browser;
 /// <param name="maxMessageBytes">The largest request that the member accepts. A response with one key is no larger.</param>
 internal sealed class CallerClients(int maxMessageBytes, Supervisor supervisor)
 {
-    /// <summary>Stands for this member, and is never dialled.</summary>
+    /// <summary>
+    /// A placeholder address for this member. Calls to it are handled within the process, so it is never dialled.
+    /// </summary>
     private const string Self = "0.0.0.0:1";
 
-    /// <summary>Responses are outside the member's memory budget. A larger page is read again with fewer keys.</summary>
+    /// <summary>
+    /// The memory budget of the member does not count these responses, so their size is limited here. If a page of keys exceeds
+    /// the limit, it is requested again with fewer keys.
+    /// </summary>
     private const int MaxResponseBytes = 4 * 1024 * 1024;
 
-    /// <summary>Pages ask every second, and each failed handshake is a line in the other member's log.</summary>
+    /// <summary>
+    /// How long a member is not called after a failed TLS handshake. The console polls every second, and each failure would add a
+    /// line to that member's log.
+    /// </summary>
     private static readonly TimeSpan s_distrust = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<string, long> _untrustedAt = new();

@@ -1,5 +1,5 @@
 namespace Quorate.Server.Browser;
 
-/// <summary>What a member had done and held at a moment. Counts and sums run from its start on.</summary>
+/// <summary>The load of a member at one moment. Counts and sums are totals since the member started.</summary>
 internal readonly record struct LoadSample(long Timestamp, long Puts, long Ranges, long Syncs, double SyncSeconds, long Commits,
     double CommitSeconds, long Size, long Used, int Watchers, long Memory);

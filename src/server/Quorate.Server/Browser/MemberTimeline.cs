@@ -9,8 +9,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Browser;
 
 /// <summary>
-/// The member's last hour for plots, and the times of its revisions for a day: so a browser needs no other program that records
-/// them. Nothing of it is on the disk.
+/// Keeps the member's load for the last hour, and the times of its revisions for the last day. The console can thus draw plots
+/// and show times without a monitoring system. Nothing is stored on disk.
 /// </summary>
 internal sealed class MemberTimeline
 {

@@ -5,9 +5,9 @@ using Quorate.Transport;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// A connection that a thread of its own reads with blocking calls. After a single asynchronous call on a socket, .NET would
-/// report each packet to the thread pool, and a blocking read could have to wait for that. So the few asynchronous calls that
-/// open the connection block a thread too.
+/// A connection that a dedicated thread reads with blocking calls. Once a socket has had a single asynchronous call, .NET passes
+/// all its events through the thread pool, so even a blocking read could wait behind clients. Therefore the asynchronous methods,
+/// which are used only to open the connection, also make blocking calls on a thread.
 /// </summary>
 internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
 {

@@ -34,7 +34,8 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
             context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
         }
 
-        // A member that checks whether it may start has not announced its id yet.
+        // The report is sent even if the request names no sender, because a member that checks whether it may start does not send
+        // its ID yet.
         context.Response.Headers[ReportHeader.Name] = ReportHeader.Format(member.Report);
 
         if (member.Divergence.Reason is not null)

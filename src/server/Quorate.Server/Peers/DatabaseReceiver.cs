@@ -9,15 +9,17 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// Receives databases from other members. A transfer has no limit on its total time, which grows with the data, but on the time
-/// without any data.
+/// Receives databases from other members. The total time of a transfer is not limited, because it grows with the database. A
+/// transfer fails only if no data arrives for too long.
 /// </summary>
 internal sealed class DatabaseReceiver
 {
     /// <summary>The header of a request for the records of an <see cref="IncrementalCopy"/>, and of a body with them.</summary>
     public const string PagesHeader = "X-Quorate-Pages";
 
-    /// <summary>Number of bytes between two syncs. It keeps the last sync short, during which the sender waits.</summary>
+    /// <summary>
+    /// The file is synced after this many bytes, so that little is left for the last sync, for which the sender waits.
+    /// </summary>
     private const long SyncedAtOnce = 64L * 1024 * 1024;
 
     /// <summary>How long a sender may send nothing, including the time it needs to commit its state.</summary>
@@ -94,7 +96,7 @@ internal sealed class DatabaseReceiver
         catch (Exception error) when ((PeerTransport.IsFailure(error) || error is StorageException or FormatException)
             && !cancellation.IsCancellationRequested)
         {
-            // The caller asks the next member.
+            // This transfer has failed. The result is false, so the caller asks the next member for its database.
         }
         finally
         {

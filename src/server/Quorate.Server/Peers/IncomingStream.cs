@@ -24,7 +24,8 @@ internal sealed class IncomingStream : IDisposable
     {
         _timeout = timeout;
 
-        // A handshake has longer than a read. Abandoning it early would only add to the work of a busy peer.
+        // Opening the connection may take longer than a read. If the handshake with a busy peer were abandoned early, the next
+        // attempt would only add to its work.
         _ended = new CancellationTokenSource(settings.ConnectTimeout > timeout ? settings.ConnectTimeout : timeout, time);
         _stopping = stopped.Register(_ended.Cancel);
         CancellationToken ended = _ended.Token;

@@ -17,7 +17,9 @@ internal sealed class OutgoingStream : IDisposable
     private const int QueueLength = 4096;
     private const int MaxUnflushed = 256 * 1024;
 
-    /// <summary>So many messages are sent in about the time that waking a thread takes.</summary>
+    /// <summary>
+    /// The most messages that a calling thread sends itself. Sending more would take longer than waking the stream's own thread.
+    /// </summary>
     private const int FewMessages = 8;
 
     /// <summary>The maximum size in bytes of the entries in messages that the calling thread sends itself.</summary>
@@ -31,7 +33,7 @@ internal sealed class OutgoingStream : IDisposable
 
     private readonly object _gate = new();
 
-    /// <summary>Null stands for a heartbeat of the connection.</summary>
+    /// <summary>The messages that wait to be written. A null entry stands for a heartbeat of the connection.</summary>
     private readonly Queue<Message?> _queue = new();
     private readonly AppendStreamCodec _codec = new();
     private readonly Operations.Metrics.Counter _sentBytes;
@@ -63,8 +65,9 @@ internal sealed class OutgoingStream : IDisposable
     private bool HasUnsent => _flushing is not null || _output is { UnflushedBytes: > 0 };
 
     /// <summary>
-    /// Queues a message. A small one leaves on the calling thread at the end of its step (<see cref="ThreadBatch"/>), as far as
-    /// the socket takes it at once.
+    /// Queues a message, or returns false if the queue is full or the stream is closed. The calling thread writes a small message
+    /// itself when its <see cref="ThreadBatch"/> ends. What the socket does not accept at once is left to the stream's own
+    /// thread.
     /// </summary>
     public bool TrySend(Message message)
     {
@@ -87,7 +90,7 @@ internal sealed class OutgoingStream : IDisposable
     /// Writes messages until the peer disconnects or opens a new stream instead. Throws a <see cref="TimeoutException"/> if the
     /// peer receives nothing for five seconds (spec 04 §5.5).
     /// </summary>
-    /// <param name="output">What lies below the writer; null if the listener has no such output.</param>
+    /// <param name="output">Direct access to the socket behind the writer; null if the listener does not offer it.</param>
     public async Task RunAsync(PipeWriter writer, DirectOutput? output, TimeProvider time, CancellationToken aborted)
     {
         using CancellationTokenRegistration ending = aborted.Register(Dispose);
@@ -161,7 +164,8 @@ internal sealed class OutgoingStream : IDisposable
         long heartbeat = time.GetTimestamp();
         while (BeginWriting(time, ref heartbeat))
         {
-            // After an exception the stream stays reserved, so that no other thread writes to it.
+            // There is deliberately no "finally" here. After an exception, _isWriting stays set, so that no other thread writes
+            // to the broken connection.
             AwaitSocket(time);
             WriteSome();
             EndWriting();
@@ -169,7 +173,8 @@ internal sealed class OutgoingStream : IDisposable
 
         _failure?.Throw();
 
-        // The last messages of a member that stops, as far as the socket takes them.
+        // The stream was closed. A member that stops may have queued last messages, so send what the socket accepts without
+        // waiting.
         WriteSome();
     }
 
@@ -238,7 +243,8 @@ internal sealed class OutgoingStream : IDisposable
         PipeWriter writer = _writer!;
         try
         {
-            // Otherwise the buffer would grow, and be copied, several times. The additions leave room for framing and TLS.
+            // Reserve the buffer once, so that it is not enlarged and copied several times. The extra bytes leave room for
+            // framing and TLS.
             int expected = (int)Math.Min(Volatile.Read(ref _queuedBytes), MaxUnflushed);
             _output?.Reserve(expected == 0 ? 0 : expected + (expected / 64) + 256);
             while (writer.UnflushedBytes < MaxUnflushed && TryDequeue(out Message? message))

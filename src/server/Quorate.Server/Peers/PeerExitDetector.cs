@@ -33,7 +33,10 @@ internal sealed class PeerExitDetector
         }
     }
 
-    /// <summary>Records that a URL has refused a connection. Returns true once for each end of the peer.</summary>
+    /// <summary>
+    /// Records that a URL has refused a connection. Returns true if this completes the evidence that the peer has stopped, and
+    /// then not again until a new stream has opened.
+    /// </summary>
     public bool Refused(string url, IReadOnlyList<string> urls)
     {
         lock (_lock)

@@ -30,13 +30,17 @@ internal static class PeerHeaders
     /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
     public const string Quota = "X-Quorate-Quota";
 
-    /// <summary>In a list of members: the spare bytes of its sender, if its disk has little free space.</summary>
+    /// <summary>
+    /// In a list of members: the bytes that the sender can still use on its disk. It is sent only if they are few.
+    /// </summary>
     public const string DiskLow = "X-Quorate-Disk-Low";
 
     /// <summary>In a list of members: present if its sender has diverged from the cluster.</summary>
     public const string Diverged = "X-Quorate-Diverged";
 
-    /// <summary>In the response with a stream: present if its sender drops proposals that name another term.</summary>
+    /// <summary>
+    /// In the response that opens a stream: present if the responder drops proposals that are bound to another term than its own.
+    /// </summary>
     public const string ProposalTerms = "X-Quorate-Proposal-Terms";
 
     /// <summary>Why a promotion was refused: gRPC code, text and advice, each escaped as in a URL, separated by spaces.</summary>

@@ -3,12 +3,12 @@ using Quorate.Fairness;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// Runs work that blocks on the socket of a peer on a thread of its own, where it never waits behind clients. A stream that
-/// reconnects finds the thread of the one before it, even while the system refuses new ones.
+/// Runs work that blocks on the socket of a peer. It gets a thread of its own, so that it never waits behind clients in the
+/// thread pool. Idle threads are kept, so a stream that reconnects can reuse one even while the system refuses to create threads.
 /// </summary>
 internal static class PeerThread
 {
-    /// <summary>Four streams for each peer in a cluster of seven.</summary>
+    /// <summary>The number of idle threads to keep: enough for the four streams with each peer in a cluster of seven.</summary>
     private const int Kept = 24;
 
     private static readonly ThreadGroup s_threads = new("peer", most: int.MaxValue, Kept);

@@ -16,7 +16,7 @@ namespace Quorate.Server.Peers;
 /// </summary>
 public sealed partial class PeerTransport
 {
-    /// <summary>How long a member may take to answer the request for its database. Another member may be faster.</summary>
+    /// <summary>How long a member may take to answer the request for its database. After that, another member is asked.</summary>
     private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3);
 
     /// <summary>How long a member may take to start sending its database.</summary>
@@ -115,7 +115,8 @@ public sealed partial class PeerTransport
                         return;
                     }
 
-                    // All entries so far are committed now, and any later state will do.
+                    // Taking the snapshot has committed all applied entries to the database. The receiver accepts any later state
+                    // as well, so the read transaction can end, and the pages are copied while writes continue.
                     database.Dispose();
                     await PreCopy.WriteAllAsync(member.Backend, Hold, part =>
                     {

@@ -36,8 +36,8 @@ public sealed partial class PeerTransport
     }
 
     /// <summary>
-    /// Writes a whole database without a pause, because receivers give up after a few silent seconds. It limits the time in which
-    /// the receiver takes each part, and then the time in which it stores the file.
+    /// Writes a whole database without a pause, because a receiver gives up after a few seconds of silence. There is no limit on
+    /// the total time. Instead, one limit applies to each part that is sent, and a last one to the receiver's sync of the file.
     /// </summary>
     internal static async Task WriteCopyAsync(HeldDatabase database, Stream body, CancellationTokenSource limit,
         CancellationToken cancellation)

@@ -241,7 +241,8 @@ public sealed partial class PeerTransport : IPeerTransport
 
     private void Add(ulong id, IReadOnlyList<string> urls, bool isRemote)
     {
-        // A peer's request can add its address while the log adds or removes the same member.
+        // Two threads can get here for the same ID: one that handles a request from a sender that is not known yet, and the one
+        // that applies a change of the members. The lock keeps the first from adding a peer that the second has just removed.
         lock (_adding)
         {
             if (id == Identity.Id || _stopped.IsCancellationRequested || (isRemote && Handler.IsRemoved(id)))

@@ -18,7 +18,10 @@ namespace Quorate.Server.Peers;
 /// </remarks>
 internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backend)
 {
-    /// <summary>In bytes. A smaller database is quick enough to send as a whole, and again after an interruption.</summary>
+    /// <summary>
+    /// The smallest database, in bytes, that is copied ahead. A smaller one can be sent whole, and simply again after an
+    /// interruption.
+    /// </summary>
     public const long LeastSize = 16 << 20;
 
     /// <summary>How long both sides keep an interrupted copy.</summary>
@@ -58,9 +61,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     public long CopiedBytes => _session?.Done ?? 0;
 
     /// <summary>
-    /// Writes a complete copy in the same way, but in one piece, for a member that has lost its database. If writes change pages
-    /// faster than they are sent, the rest comes from one state that stays open, within the limit of
-    /// <see cref="StateReclaimer"/>.
+    /// Writes a whole database as pages in a single request, for a member that has lost its own. Pages that change meanwhile are
+    /// sent again. If they change faster than they are sent, the rest is read from one transaction that stays open, for as long
+    /// as <see cref="StateReclaimer"/> allows.
     /// </summary>
     public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, HeldDatabase> hold,
         Func<ReadOnlyMemory<byte>, ValueTask> write)
@@ -167,7 +170,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         {
             Session session = _session ??= BeginSession();
 
-            // The loop stops asking when the receiver is silent or this member no longer leads.
+            // Continue only while the member loop keeps calling Prepare. It stops doing so when the receiver is silent or this
+            // member no longer leads.
             for (bool isProbe = true; _time.GetElapsedTime(Volatile.Read(ref _needed)) < s_recent; isProbe = false)
             {
                 if (!await SendPagesAsync(session, isProbe).ConfigureAwait(false))

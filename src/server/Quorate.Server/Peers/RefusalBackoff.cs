@@ -4,12 +4,16 @@ using Quorate.Transport.Tls;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// Slows the dialing of a peer with which TLS is refused again and again. Only an operator can cure that, and each attempt costs
-/// both sides a handshake. Other failures never start it, so a peer that restarts is found as soon as ever. Thread-safe.
+/// Dials a peer less often once many TLS handshakes with it were refused. Only an operator can repair the certificates, and each
+/// attempt costs both sides a handshake. Other failures do not count, so a peer that merely restarts is found without delay.
+/// Thread-safe.
 /// </summary>
 internal sealed class RefusalBackoff(TimeProvider time)
 {
-    /// <summary>About a second of dialing for both streams, which covers the replacement of a few files.</summary>
+    /// <summary>
+    /// The two streams make this many attempts in about a second. That is long enough to replace a certificate and its key, which
+    /// do not match for a moment.
+    /// </summary>
     private const int ToleratedRefusals = 20;
 
     private static readonly TimeSpan s_pause = TimeSpan.FromSeconds(4);
@@ -30,7 +34,10 @@ internal sealed class RefusalBackoff(TimeProvider time)
         }
     }
 
-    /// <summary>Called when a stream opens in either direction. A repaired peer thus ends the pause by dialing.</summary>
+    /// <summary>
+    /// Called when a stream opens in either direction. So a peer whose certificates were repaired ends the pause as soon as it
+    /// connects to this member.
+    /// </summary>
     public void Reset() => Interlocked.Exchange(ref _refusals, 0);
 
     /// <summary>Waits while the backoff is active, for one pause at most.</summary>

@@ -3,7 +3,7 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>The header in a list of members that carries its sender's report about itself.</summary>
+/// <summary>The header of the response to /members in which a member reports its own state to the peer that asked.</summary>
 internal static class ReportHeader
 {
     public const string Name = "X-Quorate-Report";
@@ -11,7 +11,10 @@ internal static class ReportHeader
     /// <summary>A reverse proxy between members may allow only 4 KiB for all headers of a response.</summary>
     private const int MaxBytes = 2048;
 
-    /// <summary>Leaves out the spares, which each voter knows, and the findings that do not fit, advice first.</summary>
+    /// <summary>
+    /// Encodes a report. The spares are left out, because each voter knows them itself. If the report is still too large,
+    /// findings are dropped until it fits: first those that are only advice, and then faults.
+    /// </summary>
     public static string Format(ContactListResponse report)
     {
         report = report.Clone();

@@ -41,7 +41,9 @@ internal sealed class SenderCheck(IPeerHandler handler, PeerTransport transport)
         ulong sender = SenderOf(context);
         if (handler.IsRemoved(sender))
         {
-            // Its messages are dropped anyway. After a forced recovery it has another lineage, and must still learn to stop.
+            // Skip the check of the lineage for a removed member. A forced recovery removes members and changes the lineage, and
+            // a refusal here would keep them from the response that tells them to stop. This is safe, because the messages of a
+            // removed member are dropped later.
             return true;
         }
 

@@ -29,7 +29,8 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
         senders.RegisterRemote(context);
         if (Interlocked.Exchange(ref _isReceivingSnapshot, 1) != 0)
         {
-            // If the disk hangs, each further attempt would block a thread and take the space of another database.
+            // Store only one snapshot at a time. If the disk hangs, the leader tries again and again, and each attempt would
+            // block another thread and need the space for another database.
             await ErrorAsync(context, 503, "another database snapshot is being stored");
             return;
         }

@@ -27,7 +27,7 @@ internal sealed class SnapshotSpace(IFileSystem files, string directory, TimePro
     public string? Refusal => _refusal;
 
     /// <summary>Returns whether a transfer may begin.</summary>
-    /// <param name="size">The size of the database in bytes; 0 if the sender does not say, as Go etcd.</param>
+    /// <param name="size">The size of the database in bytes; 0 if the sender does not announce it. Go etcd never does.</param>
     public bool TryBegin(long size)
     {
         long free = FreeSpace(), needed = size > 0 && size < _provenNeed - (2 * Step) ? size : Math.Max(size, _provenNeed);

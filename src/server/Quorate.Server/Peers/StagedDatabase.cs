@@ -6,12 +6,16 @@ using Quorate.Storage.Wal;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// The receiving side of a <see cref="PreCopy"/>: a file that fills over many requests and outlasts a restart. A member has at
-/// most one. The caller handles one request at a time; <c>_lock</c> keeps the timer that deletes an abandoned file apart from it.
+/// The receiving side of a <see cref="PreCopy"/>: a file that is filled by many requests and survives a restart. A member has at
+/// most one. The caller handles one request at a time, and <c>_lock</c> keeps such a request from racing with the timer that
+/// deletes an abandoned file.
 /// </summary>
 internal sealed class StagedDatabase : IDisposable
 {
-    /// <summary>In bytes. The database may grow during a request, so this limit only catches nonsense.</summary>
+    /// <summary>
+    /// The largest size in bytes that a sender may claim. The database may grow during a request, so no exact size can be
+    /// enforced, and this only refuses absurd numbers.
+    /// </summary>
     public const long MaxSize = 1L << 43;
 
     private readonly PeerTransport _transport;
@@ -33,13 +37,16 @@ internal sealed class StagedDatabase : IDisposable
 
     public string? Progress => _progress?.Text ?? Space.Refusal;
 
-    /// <summary>Deletes the file of an earlier copy, and returns why a new database does not fit; null if it may.</summary>
+    /// <summary>
+    /// Deletes the file of an earlier copy to make room for a new database. Returns the reason if the disk is still too full, and
+    /// null if the transfer may begin.
+    /// </summary>
     /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
     public string? FindLackOfRoom(PreCopyPart? first)
     {
         if (first is not null && (first.Copy == _last?.Copy || _files.FileExists($"{_directory}/{NameOf(first)}")))
         {
-            // The network has delayed this request, and it begins nothing.
+            // This is a late duplicate of the request that began a copy. The file belongs to that copy, and must stay.
             return null;
         }
 
@@ -77,7 +84,7 @@ internal sealed class StagedDatabase : IDisposable
         }
         catch (Exception error) when (error is StorageException || (isReceived && error is IOException))
         {
-            // The disk is full or broken. The member's own files need the space more.
+            // The disk is full or broken. Give up the copy, so that the member's own log and database can use its space.
             Discard();
             throw new IOException(error.Message, error);
         }
@@ -113,7 +120,8 @@ internal sealed class StagedDatabase : IDisposable
     {
         lock (_lock)
         {
-            // A request that the network has delayed would overwrite newer pages.
+            // Refuse a request that arrives out of order, because it would overwrite newer pages with older ones. Request 0 must
+            // find no file, and every later request must find one.
             if ((part.Copy == _last?.Copy && part.Number <= _last.Number) || (part.Number > 0) != _files.FileExists(path))
             {
                 return null;

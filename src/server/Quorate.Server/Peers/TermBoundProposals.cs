@@ -3,8 +3,10 @@ using Quorate.Raft;
 namespace Quorate.Server.Peers;
 
 /// <summary>
-/// Sends a proposal that names its term with a message type of its own, which Go members and older releases ignore. One of them
-/// may have just replaced the leader's process. It would forward a plain proposal to the next leader, which also gets the repeat.
+/// Gives a proposal that is bound to a term its own message type on the wire. The sender repeats such a proposal in a later term,
+/// which is safe only because the first copy is dropped outside its own term. Go members and older releases do not know that
+/// rule, and one of them may just have replaced the leader's process. It would forward a plain proposal to the next leader, which
+/// also gets the repeat, so the write would be applied twice. These programs ignore a message of an unknown type.
 /// </summary>
 internal static class TermBoundProposals
 {

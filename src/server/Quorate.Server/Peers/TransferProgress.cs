@@ -13,12 +13,15 @@ internal sealed class TransferProgress(PeerTransport transport, ulong peer, bool
     private long _logged = transport.Time.GetTimestamp();
     private volatile string? _text;
 
-    /// <summary>A sentence for the status; null while the copy is young, and when it has been interrupted for a while.</summary>
+    /// <summary>
+    /// A sentence for the member's status. It is null until the first log line, and again when the copy has reported nothing for
+    /// three intervals.
+    /// </summary>
     public string? Text => transport.Time.GetElapsedTime(Volatile.Read(ref _logged)) < 3 * s_interval ? _text : null;
 
     public void Report(long done, long total)
     {
-        // Pages that change during the copy are sent twice.
+        // Pages that change during the copy are sent twice, so the bytes sent can exceed the size of the database.
         done = Math.Min(done, total);
         transport.Metrics.SetTransfer(isSending, peer, done, total);
         if (transport.Time.GetElapsedTime(_logged) >= s_interval)
