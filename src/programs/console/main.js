@@ -59,7 +59,8 @@ async function draw() {
     return;
   }
 
-  // An element of its own: a view that still waits for an answer when the user leaves it must not write into the next one.
+  // Each view gets a new element. A view that still waits for a response when the user leaves it can then not write into the next
+  // one.
   const content = h('div');
   fill(page, content);
   try {
@@ -80,7 +81,10 @@ function drawAccount() {
   );
 }
 
-/** Whether the member has wanted a login. It is not asked if it has users, because that call writes to the log. */
+/**
+ * Whether a call has been refused for lack of a login. The page does not ask the cluster whether authentication is on, because
+ * that call writes to the Raft log.
+ */
 let hasUsers = false;
 
 function logOut() {
@@ -150,7 +154,7 @@ async function logIn() {
 observer.onLoginWanted = () => wasDeclined || !session.canLogIn || logIn();
 addEventListener('hashchange', draw);
 document.querySelector('.skip')?.addEventListener('click', (event) => {
-  // Its target is no view.
+  // Following this link would change the address, and "#main" names no view.
   event.preventDefault();
   page.focus();
 });
@@ -160,7 +164,7 @@ addEventListener('unhandledrejection', (event) => {
   }
 
   if (event.reason instanceof ApiError) {
-    // A member's refusal is no fault of the page, for the browser to report.
+    // The user has been told. A member's refusal is not a bug in the page, so the browser need not log it.
     event.preventDefault();
   }
 });

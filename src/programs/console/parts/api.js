@@ -52,7 +52,10 @@ export const addressFault =
 export const host = new URL(named && !addressFault ? named : '..', location.href).href.replace(/\/$/, '');
 const { origin } = new URL(host);
 
-/** Whoever is logged in; the token is nowhere but here, and gone with the page. The host tells the rest. */
+/**
+ * The user who is logged in, and what the host has said about the session. The token is stored only here, so it is gone when the
+ * page is closed.
+ */
 export const session = {
   user: '',
   token: '',
@@ -76,7 +79,7 @@ export async function refreshSession() {
   Object.assign(session, token === session.token ? found : {});
 }
 
-/** What is told of each call that has an equivalent on the command line; set by the page. */
+/** Called when a request is refused for lack of a login. main.js sets it to open the dialog. */
 export const observer = {
   /** @type {() => void} */
   onLoginWanted: () => {},
@@ -199,7 +202,7 @@ export function errorOf(text, status) {
 }
 
 /**
- * Something that only members of Quorate tell, such as the times of revisions; null where it is not known.
+ * Fetches a document that only Quorate's members serve, such as the times of revisions. Returns null if it is not available.
  *
  * @param {string} path
  * @param {AbortSignal} [signal]
@@ -228,7 +231,7 @@ export async function extra(path, signal) {
  * @returns {{ send: (request: object) => void, close: () => void }} What is sent before the stream is open is lost.
  */
 export function stream(path, request, { onMessage, onEnd }) {
-  // Scripts cannot set headers of a WebSocket: the token travels as a protocol.
+  // A script cannot set the headers of a WebSocket, so the token is sent as a subprotocol.
   const socket = new WebSocket(host.replace(/^http/, 'ws') + path, session.token ? ['Bearer', session.token] : []);
   let isClosed = false;
   let reason = 'the connection ended';

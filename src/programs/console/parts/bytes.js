@@ -3,8 +3,14 @@
 const utf8 = new TextEncoder();
 const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** Characters that would change how a terminal or a line of text looks: controls, and marks of direction or of no width. */
-const HIDDEN = /[\u0000-\u001f\u007f-\u009f\u00ad\u061c\u200b-\u200f\u2028-\u202e\u2060-\u206f\ufeff]/g;
+/** Control and format characters, such as those that reverse the direction of text; line separators; and blank letters. */
+const INVISIBLE = String.raw`\p{Cc}\p{Cf}\p{Zl}\p{Zp}\u034f\u115f\u1160\u3164\uffa0`;
+
+/**
+ * The characters that are shown as escapes, by the same rule as in VisibleText.cs. A zero-width joiner or non-joiner is kept
+ * after a visible character outside ASCII, because Persian, Indic scripts and emoji need it there.
+ */
+const HIDDEN = new RegExp(String.raw`(?!(?<=[^\p{ASCII}${INVISIBLE}])[\u200c\u200d])[${INVISIBLE}]`, 'gu');
 
 /** @param {string} text */
 export const toBytes = (text) => utf8.encode(text);
@@ -80,7 +86,7 @@ export function show(bytes) {
  */
 export function preview(bytes, length) {
   let end = Math.min(length, bytes.length);
-  // Not in the middle of a character: its second byte and those after it begin with the bits 10.
+  // Do not cut a character. In UTF-8, all its bytes but the first begin with the bits 10.
   while (end > 0 && end < bytes.length && length - end < 4 && (bytes[end] & 0xc0) === 0x80) {
     end--;
   }
@@ -88,16 +94,16 @@ export function preview(bytes, length) {
   return show(bytes.subarray(0, end)) + (end < bytes.length ? '…' : '');
 }
 
-/** @param {string} text */
+/** @param {string} text Gets escapes for line breaks and tabs too, so that it stays in one line. */
 export const showText = (text) => text.replace(HIDDEN, escapeOne);
 
-/** @param {string} text The same, but for text of several lines. */
+/** @param {string} text Keeps its line breaks and tabs. dom.js applies this to all text. */
 export const showLines = (text) => text.replace(HIDDEN, (found) => (found === '\n' || found === '\t' ? found : escapeOne(found)));
 
 /** @param {string} found */
 function escapeOne(found) {
   const known = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }[found];
-  return known ?? `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return known ?? found.replace(/./gs, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /**

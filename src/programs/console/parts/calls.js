@@ -1,5 +1,5 @@
 import { ApiError, backend } from './api.js';
-import { endOfPrefix, showLines, toBase64 } from './bytes.js';
+import { endOfPrefix, toBase64 } from './bytes.js';
 import { tell } from './command.js';
 import { fill, h } from './dom.js';
 import { LiveTable } from './table.js';
@@ -28,9 +28,10 @@ export const isUnsupported = (error) => error instanceof ApiError && error.code 
  *
  * @param {HTMLElement} place
  * @param {Selection} selection
- * @param {{ signal: AbortSignal, isMinor?: boolean }} options Minor if the page is mainly about something else.
+ * @param {{ signal: AbortSignal, isMinor?: boolean, whenNone?: string }} options `isMinor` means that the page is mainly about
+ *   something else. `whenNone` replaces all notes if no call matches.
  */
-export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { signal, isMinor }) {
+export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { signal, isMinor, whenNone }) {
   const end = isPrefix && key.length ? toBase64(endOfPrefix(key)) : '';
   const exact = key.at(-1) === SLASH ? '--prefix=false' : '';
   const flags = [end ? '--prefix' : exact, user ? `--caller=${user}` : '', `--kind=${kind}`, `--limit=${limit}`];
@@ -42,10 +43,15 @@ export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { s
   try {
     /** @type {{ titles: string[], calls: string[][], causes: string[], notes: string[] }} */
     const { titles, calls, causes, notes } = await backend('calls', { key: toBase64(key), end, user, kind, limit }, { signal });
+    if (whenNone && !calls.length) {
+      fill(place, notesView([whenNone]));
+      return;
+    }
+
     fill(
       place,
       notesView(notes),
-      causes.map((cause) => h('p', { class: 'fault' }, showLines(cause))),
+      causes.map((cause) => h('p', { class: 'fault' }, cause)),
       calls.length ? tableOf(titles, calls) : h('p', {}, 'No recorded call matches.'),
     );
   } catch (error) {

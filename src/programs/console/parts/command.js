@@ -12,7 +12,7 @@ const DASH = 0x2d;
 const recent = [];
 
 /**
- * A word as a shell needs it; what cannot be seen, and bytes that are no text, as bash writes them.
+ * Quotes a word for a shell. Invisible characters and bytes that are not UTF-8 need the `$'…'` form of bash.
  *
  * @param {string | Uint8Array} word
  */
@@ -67,7 +67,8 @@ export function tell(
 ) {
   const data = words.filter((word) => typeof word !== 'string');
   if (data.some((bytes) => bytes[0] === DASH)) {
-    // They would be read as flags. For watch, what follows -- is a program to run, so its key takes another way.
+    // A key or value that begins with a dash would be read as a flag, so it goes behind "--". For watch, the words behind "--"
+    // are a program to run, so its key is passed in a variable.
     words = words.filter((word) => typeof word === 'string');
     if (words[0] === 'watch') {
       before = `ETCDCTL_WATCH_KEY=${quote(data[0])} `;
@@ -124,7 +125,7 @@ async function copy(text, button) {
   try {
     await navigator.clipboard.writeText(text);
   } catch {
-    // Browsers have no clipboard for pages over plain HTTP from another host: the old way works there.
+    // Browsers offer the clipboard API only over HTTPS or on localhost. Elsewhere, copy from a hidden field.
     const field = h('textarea', { value: text, class: 'copied' });
     button.after(field);
     field.select();

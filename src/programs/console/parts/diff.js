@@ -1,6 +1,9 @@
 import { h } from './dom.js';
 
-/** Above so many pairs of lines, what is between the same beginning and the same end is shown as a whole. */
+/**
+ * Comparing takes time and memory for each pair of an old and a new line. With more pairs than this, everything between the
+ * common beginning and the common end is shown as changed.
+ */
 const MOST = 4_000_000;
 
 /**

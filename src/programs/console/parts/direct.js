@@ -2,7 +2,8 @@ import { ApiError, backend, call, errorOf, extra, host, isStatic, requestOf, ses
 import { toHexId } from './bytes.js';
 
 /**
- * What the browser does itself when the host cannot: the host may lack the ConsoleRoutes, or a certificate that the browser has.
+ * Calls that the browser makes directly when its host cannot. The host may lack the ConsoleRoutes, or the client certificate that
+ * the browser has.
  *
  * @typedef {Omit<import('./cluster.js').Member, 'status'> & { status: any }} Listed With its status as the gateway has it.
  */
@@ -11,7 +12,10 @@ const STATUS = '/v3/maintenance/status';
 const TIMEOUT = 2000;
 const LOOPBACK = /^https?:\/\/(localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])(:|$)/i;
 
-/** How often a URL must lead to the member before a change. It may belong to a load balancer. */
+/**
+ * Before a change, this many requests to a URL must be answered by the right member, because the URL may belong to a load
+ * balancer.
+ */
 const PROOFS = 16;
 
 /** How long polling skips a member that did not respond, so that timeouts do not slow down every refresh. */

@@ -1,8 +1,17 @@
+import { showLines } from './bytes.js';
+
 /**
- * Makes elements. Children that are strings become text and nothing else, so stored data can never be markup.
+ * Makes elements. Children that are strings become text and nothing else, so stored data can never be markup. Their invisible
+ * characters are escaped here, so that a view can show any name or message as it has arrived.
  *
  * @typedef {Node | string | number | null | undefined | false} Child
  */
+
+/** Attributes that the browser shows or reads aloud. All others, such as links and the values of fields, must stay exact. */
+const SHOWN = new Set(['title', 'aria-label', 'data-title', 'placeholder']);
+
+/** @type {(name: string, value: unknown) => string} */
+const attributeText = (name, value) => (SHOWN.has(name) ? showLines(String(value)) : String(value));
 
 /**
  * @template {keyof HTMLElementTagNameMap} K
@@ -19,7 +28,7 @@ export function h(tag, attributes = {}, ...children) {
     } else if (name === 'value') {
       /** @type {any} */ (element).value = value;
     } else if (value !== false && value !== null && value !== undefined) {
-      element.setAttribute(name, value === true ? '' : String(value));
+      element.setAttribute(name, value === true ? '' : attributeText(name, value));
     }
   }
 
@@ -36,7 +45,7 @@ export function h(tag, attributes = {}, ...children) {
 export function svg(tag, attributes = {}, ...children) {
   const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
   for (const [name, value] of Object.entries(attributes)) {
-    element.setAttribute(name, String(value));
+    element.setAttribute(name, attributeText(name, value));
   }
 
   element.append(...children);
@@ -80,11 +89,11 @@ function nodes(children) {
     children
       .flat()
       .filter((child) => child !== null && child !== undefined && child !== false)
-      .map((child) => (typeof child === 'number' ? String(child) : child))
+      .map((child) => (typeof child === 'number' || typeof child === 'string' ? showLines(String(child)) : child))
   );
 }
 
-/** @type {(content: Blob, name: string, signal: AbortSignal) => void} Downloads a file, which the signal frees. */
+/** @type {(content: Blob, name: string, signal: AbortSignal) => void} Downloads a file. The signal frees its memory. */
 export function save(content, name, signal) {
   const url = URL.createObjectURL(content);
   h('a', { href: url, download: name }).click();
@@ -107,14 +116,14 @@ export function whenSeen(element, callback, signal) {
 }
 
 /**
- * Runs something at once and then at an interval, also after it failed; never twice at once, not while the page is hidden, and at most half of
- * the time. After an authentication error it waits for a click, because each retry costs an audit record or a password hash.
- * A login draws the page again.
+ * Runs work at once and then at an interval, even after it has failed, but not while the page is hidden. Each pause is at least
+ * as long as the work took, so that a slow cluster is asked less often. After an authentication error it waits for a click,
+ * because each retry would cost an audit record or a password hash. A login needs no click, since it draws the page again.
  *
  * @param {() => Promise<void>} work
  * @param {number} interval Milliseconds.
  * @param {AbortSignal} signal
- * @param {Element} [fault] Says why it fails, while it does.
+ * @param {Element} [fault] Shows the error until the work succeeds again.
  */
 export async function repeat(work, interval, signal, fault) {
   while (!signal.aborted) {

@@ -18,8 +18,8 @@ import { toLines } from './values.js';
  */
 
 /**
- * Text is edited as text, if the field gives back what it was given: it ends all lines with \n. Where all lines end with \r\n, they are
- * converted, and anything else is edited as bytes.
+ * A value is edited as text only if the text field returns it unchanged. The field turns every line ending into \n, so a value
+ * whose lines all end with \r\n is converted in both directions. Any other value that it would alter is edited as bytes.
  *
  * @param {Uint8Array} value
  * @returns {Form}

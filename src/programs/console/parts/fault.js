@@ -2,7 +2,7 @@ import { session } from './api.js';
 import { fill, h } from './dom.js';
 
 /**
- * Says why there is nothing to see; to a user without the right to it, also what there is for him.
+ * Explains why a view is empty. A user who lacks a permission also gets links to the keys that they may read.
  *
  * @param {Error} error
  */

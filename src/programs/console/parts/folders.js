@@ -7,6 +7,8 @@ import { after, endOfPrefix } from './bytes.js';
  * @typedef {object} Entry A key, or a folder: all keys up to the next separator.
  * @property {Uint8Array} key
  * @property {KeyValue | null} pair Null for a folder.
+ *
+ * @typedef {{ first?: Uint8Array, end?: Uint8Array }} Bounds The entry to begin with, and the one to stop before.
  */
 
 /** Keys that are read at a time. */
@@ -31,16 +33,16 @@ export async function* flat(prefix, limit, signal) {
 }
 
 /**
- * What is directly in a folder. Folders in it are jumped over, however much is in them.
+ * Lists the keys and subfolders of a folder. The API has no folders, so when a page of keys ends within a subfolder, the next
+ * request starts behind that subfolder. Its other keys are never read.
  *
  * @param {Uint8Array} prefix
  * @param {Uint8Array} separator
  * @param {AbortSignal} signal
- * @param {Uint8Array} [first] The entry to begin with.
+ * @param {Bounds} [bounds]
  * @returns {AsyncGenerator<Entry[], Entry[]>} The last page is the result.
  */
-export async function* tree(prefix, separator, signal, first = prefix) {
-  const end = endOfPrefix(prefix);
+export async function* tree(prefix, separator, signal, { first = prefix, end = endOfPrefix(prefix) } = {}) {
   /** @type {Uint8Array | null} */
   let folder = null;
   for (let from = first; ;) {

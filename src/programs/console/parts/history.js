@@ -15,7 +15,10 @@ import { summary } from './protobuf.js';
  * @property {boolean} isWhole Whether the member said that this is all.
  */
 
-/** A member that reads the past says when it is done, but only if it is asked then; in milliseconds. */
+/**
+ * Milliseconds between requests for progress. A member says that a watch has delivered all past changes only in reply to such a
+ * request, and ignores one that arrives earlier.
+ */
 const ASK_AGAIN = 250;
 const GIVE_UP = 30_000;
 
@@ -31,10 +34,10 @@ const ATTEMPTS = 5;
  */
 export async function history(key, signal) {
   const { revision: last, pairs } = await range(key, { signal, keysOnly: true });
-  // After this change there is none, so nothing more needs to be waited for.
+  // If the key exists, this is its last change, so the reading can end there.
   const newest = pairs[0]?.modified ?? Infinity;
   for (let compacted = 0, attempt = 1; ; attempt++) {
-    // What the key was at the compacted revision is still there, unless there has been another compaction.
+    // The value at the compacted revision can still be read, unless another compaction has happened since.
     const old = compacted ? await range(key, { revision: compacted, signal }).catch(unlessCompacted) : null;
     const changes = (old?.pairs ?? []).map((pair) => ({ ...toChange(pair), readable: compacted }));
     if (old && (changes[0]?.revision === newest || compacted >= last)) {

@@ -1,8 +1,8 @@
 import { call, session } from './api.js';
-import { showText, toHexId } from './bytes.js';
+import { toHexId } from './bytes.js';
 import { h } from './dom.js';
 
-/** A cluster has no name. Tunnels make addresses look alike, so its members and its ID stand for one. */
+/** A cluster has no name, and through tunnels all addresses look alike. So the pages identify it by its members and its ID. */
 
 const NAMES = 3;
 let [names, id] = ['', ''];
@@ -12,7 +12,7 @@ export async function identify() {
   const mayAsk = session.isRoot || session.user || !session.canLogIn;
   const { header, members = [] } = mayAsk ? await call('/v3/cluster/member/list').catch(() => ({})) : {};
   const all = members.flatMap((/** @type {{ name?: string }} */ { name }) => name || []).sort();
-  names = showText(all.slice(0, NAMES).join(', ')) + (all.length > NAMES ? ', …' : '');
+  names = all.slice(0, NAMES).join(', ') + (all.length > NAMES ? ', …' : '');
   id = header?.cluster_id ? toHexId(header.cluster_id) : '';
 }
 

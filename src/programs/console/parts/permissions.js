@@ -19,7 +19,7 @@ import { link } from './route.js';
  */
 export async function readPermissions(signal) {
   const { users: names = [] } = await call('/v3/auth/user/list', {}, { signal }).catch((error) => {
-    // Without the right to list everybody, one sees oneself.
+    // A user who may not list all users still sees their own account.
     if (session.user && !signal?.aborted) {
       return { users: [session.user] };
     }

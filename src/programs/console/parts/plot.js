@@ -36,7 +36,7 @@ export function plot(title, times, lines, format) {
       if (value === null) {
         isDrawing = false;
       } else {
-        // A line without a length is a dot: the neighbours may have no value.
+        // Begin each segment with a line of zero length, so that a sample between two gaps appears as a dot.
         path += `${isDrawing ? 'L' : 'M'}${x(times[at]).toFixed(1)} ${y(value).toFixed(1)}${isDrawing ? '' : 'h0'}`;
         isDrawing = true;
       }

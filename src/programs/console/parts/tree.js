@@ -7,94 +7,142 @@ import { link } from './route.js';
 /**
  * @typedef {import('./folders.js').Entry} Entry
  * @typedef {{ current: Uint8Array, separator: string, place: HTMLElement, signal: AbortSignal }} Tree
+ *
+ * @typedef {object} Listing Consecutive entries of a folder.
+ * @property {Uint8Array} prefix The folder.
+ * @property {AsyncGenerator<Entry[], Entry[]>} pages
+ * @property {HTMLElement} end The row behind the entries. It says that more are being read, offers more, or shows an error.
+ * @property {(entries: Entry[]) => void} add Inserts the rows for a page.
  */
 
-/** Entries that a folder shows before it offers more. */
+/** Entries that a listing shows before it offers more. */
 const FEWEST = 30;
+
+const PERMISSION_DENIED = 7;
+
+/** As in tree.css. In a narrower window the tree is above the value, and is folded until the user asks for it. */
+const wide = matchMedia('(width > 800px)');
 
 /** Folders that the user has opened. They stay open from one key to the next. */
 const opened = new Set();
 
-/** Folders that the user may not list, with that user. Each attempt would be audited. */
+/** Folders that a user may not list. They are not requested again, because each refusal adds a record to the audit log. */
 const refused = new Set();
 
 /**
- * The folders around a key. Each is read when it is opened, a page at a time.
+ * The folders around a key. Each is read when it is opened.
  *
  * @param {Uint8Array} current
  * @param {string} separator
  * @param {AbortSignal} signal
  */
 export function treeView(current, separator, signal) {
-  const list = h('ul');
-  const place = h('aside', { class: 'tree', 'aria-label': 'Tree of keys' }, list);
-  void drawFolder({ current, separator, place, signal }, list, new Uint8Array());
-  return place;
+  const list = h('ul', {}, reading());
+  const place = h('div', { class: 'branches' }, list);
+  const fold = h('details', { open: wide.matches }, h('summary', {}, 'Other keys'), place);
+  fold.addEventListener('toggle', () => drawFolder({ current, separator, place, signal }, list, new Uint8Array()), {
+    once: true,
+  });
+  wide.addEventListener('change', () => (fold.open = wide.matches), { signal });
+  return h('aside', { class: 'tree', 'aria-label': 'Tree of keys' }, fold);
 }
 
 /**
+ * The entry that leads to the current key is known without a request, so it appears at once, and the entries before and after it
+ * are read separately. Thus no folder waits for its parent, and a key deep in a large folder costs no more than the first one.
+ *
  * @param {Tree} view
  * @param {HTMLElement} list
  * @param {Uint8Array} prefix
- * @param {boolean} [seeks] Whether to skip to the current key if the first page lacks it.
  */
-async function drawFolder(view, list, prefix, seeks = startsWith(view.current, prefix)) {
+function drawFolder(view, list, prefix) {
   const separator = toBytes(view.separator);
+  /** @type {(bounds?: import('./folders.js').Bounds) => Listing} */
+  const listing = (bounds) => {
+    const end = reading();
+    const add = (/** @type {Entry[]} */ entries) => end.before(...entries.map(({ key, pair }) => item(view, prefix, key, !pair)));
+    return { prefix, pages: tree(prefix, separator, view.signal, bounds), end, add };
+  };
+  if (!view.current.length || !startsWith(view.current, prefix)) {
+    const all = listing();
+    fill(list, all.end);
+    void read(all);
+    return;
+  }
+
   const cut = endOfName(view.current, separator, prefix.length);
   const step = cut < 0 ? view.current : view.current.slice(0, cut);
-  const attempt = `${toHex(prefix)} ${session.user}`;
-  let pages = tree(prefix, separator, view.signal);
-  const append = (/** @type {{ value: Entry[], done: boolean }} */ { value, done }) => {
-    list.append(...value.map(({ key, pair }) => item(view, prefix, key, !pair)));
-    list.append(done ? '' : action('More…', () => nextOf(pages).then(append)));
-  };
-  try {
-    if (!refused.has(attempt)) {
-      let page = await nextOf(pages);
-      fill(list);
-      if (seeks && !page.done && page.value.every(({ key }) => compare(key, step) < 0)) {
-        pages = tree(prefix, separator, view.signal, step);
-        page = await nextOf(pages);
-        list.append(action('From the first…', () => drawFolder(view, list, prefix, false)));
+  const known = item(view, prefix, step, cut >= 0);
+  const [earlier, later] = [listing({ end: step }), listing({ first: step })];
+  fill(list, earlier.end, known, later.end);
+  centre(view);
+
+  let isFirstPage = true;
+  void read({
+    ...later,
+    add: (entries) => {
+      const isListed = entries.length > 0 && compare(entries[0].key, step) === 0;
+      if (isFirstPage && !isListed) {
+        // The current key does not exist.
+        known.remove();
       }
 
-      append(page);
-    }
-  } catch (error) {
-    if (error instanceof ApiError && error.code === 7) {
-      refused.add(attempt);
-    } else {
-      fill(list, h('li', { class: 'about' }, /** @type {Error} */ (error).message));
-    }
-  }
+      isFirstPage = false;
+      later.add(isListed ? entries.slice(1) : entries);
+    },
+  });
 
+  // New rows above the current key would push it out of view.
+  void read(earlier, () => centre(view));
+}
+
+/**
+ * Shows each page when it arrives. A page ends at each large subfolder, so that a listing can take dozens of requests.
+ *
+ * @param {Listing} listing
+ * @param {() => void} [onPage]
+ */
+async function read(listing, onPage) {
+  const { prefix, pages, end, add } = listing;
+  const attempt = `${toHex(prefix)} ${session.user}`;
+  const refusal = () => fill(end, h('span', { class: 'about refused' }, 'You may not list this folder.'));
   if (refused.has(attempt)) {
-    // The user may have permission for a folder further down.
-    fill(list, seeks && item(view, prefix, step, cut >= 0));
+    refusal();
+    return;
   }
 
-  const chosen = list.querySelector(':scope > li > [aria-current]');
+  fill(end, ...reading().childNodes);
+  try {
+    for (let count = 0; count < FEWEST;) {
+      const { value, done } = await pages.next();
+      add(value);
+      count += value.length;
+      onPage?.();
+      if (done) {
+        end.remove();
+        return;
+      }
+    }
+
+    fill(end, h('button', { class: 'plain', onclick: () => read(listing) }, 'More…'));
+  } catch (error) {
+    if (error instanceof ApiError && error.code === PERMISSION_DENIED) {
+      refused.add(attempt);
+      refusal();
+    } else {
+      fill(end, h('span', { class: 'bad' }, /** @type {Error} */ (error).message));
+    }
+  }
+}
+
+const reading = () => h('li', {}, h('span', { class: 'about reading' }, 'Reading…'));
+
+/** @param {Tree} view Scrolls its current key to the middle. */
+function centre({ place }) {
+  const chosen = place.querySelector('[aria-current]');
   if (chosen instanceof HTMLElement) {
-    view.place.scrollTop = chosen.offsetTop - view.place.clientHeight / 2;
+    place.scrollTop = chosen.offsetTop - place.clientHeight / 2;
   }
-}
-
-/** @param {AsyncGenerator<Entry[], Entry[]>} pages Each large subfolder takes a page of its own. */
-async function nextOf(pages) {
-  const next = { value: /** @type {Entry[]} */ ([]), done: false };
-  while (!next.done && next.value.length < FEWEST) {
-    const { value, done = false } = await pages.next();
-    next.value.push(...value);
-    next.done = done;
-  }
-
-  return next;
-}
-
-/** @type {(title: string, work: () => Promise<void>) => HTMLElement} A button that can be used once. */
-function action(title, work) {
-  const row = h('li', {}, h('button', { class: 'plain', onclick: () => (row.remove(), work()) }, title));
-  return row;
 }
 
 /** @type {(view: Tree, prefix: Uint8Array, key: Uint8Array, isFolder: boolean) => HTMLElement} */
@@ -105,7 +153,7 @@ function item(view, prefix, key, isFolder) {
     return h('li', {}, h('a', { href, 'aria-current': compare(key, view.current) === 0 && 'true' }, name));
   }
 
-  const list = h('ul');
+  const list = h('ul', {}, reading());
   const onclick = () => void opened[folder.open ? 'delete' : 'add'](toHex(key));
   /** @type {HTMLDetailsElement} */
   const folder = h('details', {}, h('summary', { onclick }, name), list);

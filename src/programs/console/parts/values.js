@@ -1,4 +1,4 @@
-import { show, showLines, showText, size, toText } from './bytes.js';
+import { show, showText, size, toText } from './bytes.js';
 import { facts, h } from './dom.js';
 import { formatJson, isRawNumber, parseJson } from './json.js';
 import { fields, kubernetesObject } from './protobuf.js';
@@ -76,7 +76,7 @@ function contentOf(type, bytes, text) {
     case 'JSON': {
       const value = parseJson(text);
       return [
-        // Objects of custom types are stored so.
+        // Kubernetes stores custom resources as JSON.
         value.apiVersion && value.kind && objectFacts({ version: value.apiVersion, kind: value.kind, ...value.metadata }),
         h('div', { class: 'json' }, json(value, true, text.length <= UNFOLDED)),
         later('As it is stored', () => long(text)),
@@ -115,13 +115,13 @@ function later(title, make) {
  * @returns {HTMLElement}
  */
 function long(text) {
-  const shown = h('pre', { dir: 'ltr' }, showLines(text.slice(0, PIECE)));
+  const shown = h('pre', { dir: 'ltr' }, text.slice(0, PIECE));
   let at = PIECE;
   const more = h(
     'button',
     {
       onclick: () => {
-        shown.append(showLines(text.slice(at, at + PIECE)));
+        shown.append(h('span', {}, text.slice(at, at + PIECE)));
         at += PIECE;
         more.hidden = at >= text.length;
       },
@@ -136,8 +136,8 @@ function yaml(text) {
   const colour = (/** @type {string} */ line) => {
     const [, indent = '', name = '', rest = line] = /^([\s-]*)([^\s:#][^:#]*)(:(?:\s.*)?)$/.exec(line) ?? [];
     return line.trimStart().startsWith('#')
-      ? h('span', { class: 'about' }, showLines(`${line}\n`))
-      : h('span', {}, indent, h('span', { class: 'name' }, showLines(name)), showLines(`${rest}\n`));
+      ? h('span', { class: 'about' }, `${line}\n`)
+      : h('span', {}, indent, h('span', { class: 'name' }, name), `${rest}\n`);
   };
   return h('pre', { class: 'json', dir: 'ltr' }, ...text.split('\n').map(colour));
 }
@@ -145,9 +145,9 @@ function yaml(text) {
 /** @param {{ version: string, kind: string, namespace?: string, name?: string }} found */
 const objectFacts = ({ version, kind, namespace, name }) =>
   facts([
-    ['Kind', showText(`${kind} (${version})`)],
-    ['Name', name && showText(String(name))],
-    ['Namespace', namespace && showText(String(namespace))],
+    ['Kind', `${kind} (${version})`],
+    ['Name', name && String(name)],
+    ['Namespace', namespace && String(namespace)],
   ]);
 
 /**
@@ -188,7 +188,7 @@ function json(value, isOpen, isAllOpen, title = []) {
   if (value === null || typeof value !== 'object' || isRawNumber(value)) {
     const text = JSON.stringify(value);
     const type = value === null ? 'null' : typeof value === 'object' ? 'number' : typeof value;
-    return h('div', {}, title, h('span', { class: type }, showText(text.length > 2000 ? `${text.slice(0, 2000)}…` : text)));
+    return h('div', {}, title, h('span', { class: type }, text.length > 2000 ? `${text.slice(0, 2000)}…` : text));
   }
 
   const isArray = Array.isArray(value);
@@ -224,7 +224,7 @@ function fieldView({ number, value, bytes }) {
 
   const text = toText(bytes);
   return text !== null && !/[\u0000-\u0008\u000e-\u001f]/.test(text)
-    ? h('div', {}, title, h('span', { class: 'string' }, showText(JSON.stringify(text.slice(0, 2000)))))
+    ? h('div', {}, title, h('span', { class: 'string' }, JSON.stringify(text.slice(0, 2000))))
     : fields(bytes)?.length
       ? message(bytes, false, title)
       : h('div', {}, title, show(bytes.subarray(0, 200)));
@@ -269,5 +269,5 @@ export function toLines(bytes) {
     );
   }
 
-  return (/^\s*[{[]/.test(text) ? formatJson(text) : text).split('\n').map(showLines);
+  return (/^\s*[{[]/.test(text) ? formatJson(text) : text).split('\n');
 }

@@ -34,7 +34,8 @@ export async function view(page, parameters, signal) {
   const kinds = choice(KINDS, parameters.get('kind') ?? '');
   const results = h('div', { class: 'calls' });
 
-  // A field drops line breaks, so what the address says holds until the user edits it.
+  // An input field drops line breaks, which a key may contain. So the value from the address is used until the user edits the
+  // field.
   const chosen = Object.fromEntries(parameters);
   for (const [name, field] of Object.entries({ key, exact: match, user, kind: kinds })) {
     field.addEventListener('input', () => (chosen[name] = field.value));

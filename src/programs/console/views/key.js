@@ -74,7 +74,8 @@ export async function view(frame, parameters, signal) {
     );
   }
 
-  void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true });
+  const whenNone = 'Not known: none of the recent calls that you can see has changed this key.';
+  void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true, whenNone });
   await drawPast(past, key, pair, known, signal);
   if (!revision && !signal.aborted) {
     follow(news, key, found.revision + 1, signal);

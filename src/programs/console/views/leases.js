@@ -14,7 +14,7 @@ import { duration } from '../parts/times.js';
 
 const INTERVAL = 2000;
 
-/** Leases on a page. As many of those of the locks are read with each refresh. */
+/** The number of leases on a page. Each refresh also reads at most this many of the leases that belong to locks. */
 const PAGE = 20;
 
 /** @type {import('../main.js').View} */

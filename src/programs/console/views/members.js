@@ -29,7 +29,7 @@ const STATES = {
   down: ['started, no answer', 'bad'],
 };
 
-/** What a spare lacks of a member. */
+/** The fields of a member that a spare does not have, so that it can be a row of the same table. */
 const SPARE = { id: '', decimal: '', isLearner: false, isLeader: false, isUp: false, lag: 0, obstacle: null, status: null };
 
 /** @type {import('../main.js').View} */
@@ -116,7 +116,7 @@ export async function view(page, _, signal) {
     });
     const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.obstacles, verdict?.survivesZone]);
     if (state !== shownVerdict) {
-      // Only after a change, so that what the user has selected stays.
+      // Redraw only after a change, because redrawing would clear the text that the user has selected.
       shownVerdict = state;
       fill(verdictPlace, verdict ? verdictView(verdict) : h('p', {}, 'For a verdict on this cluster, use etcdctl console.'));
     }

@@ -19,7 +19,7 @@ export async function view(page, parameters, signal) {
   const isExact = parameters.get('exact') === '1';
   const filter = (parameters.get('filter') ?? '').toLowerCase();
   const minutes = Number(parameters.get('minutes') ?? 0);
-  // Also a user who may read only some keys learns the revision from the member's state.
+  // The member's status gives the current revision even to a user who may read only some keys.
   const [known, { header }] = await Promise.all([marks(signal), call('/v3/maintenance/status', {}, { signal })]);
   const last = Number(header.revision);
   let from = Number(parameters.get('revision') ?? 0);

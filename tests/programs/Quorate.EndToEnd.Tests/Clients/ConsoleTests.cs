@@ -40,7 +40,7 @@ public sealed class ConsoleTests
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "watch", "recent", "leases", "limits", "sizes", "load", "commands",
             "widths", "themes", "delivery", "openToAll", "firstView",
-            "undo", "refusedUndo", "afterCompaction");
+            "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
 

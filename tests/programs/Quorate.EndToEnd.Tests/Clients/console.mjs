@@ -9,9 +9,21 @@ import * as maintenance from './consoleMaintenance.mjs';
 import * as members from './consoleMembers.mjs';
 import * as pages from './consolePages.mjs';
 import * as reach from './consoleReach.mjs';
+import * as tree from './consoleTree.mjs';
 import * as undo from './consoleUndo.mjs';
 
-const scenarios = { ...access, ...calls, ...incidents, ...keys, ...maintenance, ...members, ...pages, ...reach, ...undo };
+const scenarios = {
+  ...access,
+  ...calls,
+  ...incidents,
+  ...keys,
+  ...maintenance,
+  ...members,
+  ...pages,
+  ...reach,
+  ...tree,
+  ...undo,
+};
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {
   await finish(name, () => scenarios[name](...rest));
 }

@@ -308,11 +308,14 @@ export async function many(count) {
   const tree = page.getByLabel('Tree of keys');
   await tree.locator('[aria-current]', { hasText: '0054321' }).waitFor();
   assert.ok(reads < 15, `${reads} reads`);
-  await button(tree, 'More…').click();
+  await tree.getByRole('link', { name: '0054322' }).waitFor();
+  await tree.getByRole('link', { name: '0000000' }).waitFor();
+  await button(tree, 'More…').last().click();
   await tree.getByRole('link', { name: '0054600' }).click();
   await page.locator('h1', { hasText: '0054600' }).waitFor();
-  await button(tree, 'From the first…').click();
   await tree.getByRole('link', { name: '0000000' }).waitFor();
+  await button(tree, 'More…').first().click();
+  await tree.getByRole('link', { name: '0000200' }).waitFor();
   await tree.getByRole('link', { name: '/next' }).waitFor();
 }
 
