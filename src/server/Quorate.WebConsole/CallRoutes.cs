@@ -54,7 +54,8 @@ internal static class CallRoutes
             ["calls"] = new JsonArray([.. report.Records.Select(each =>
                 VerdictJson.Texts(CallText.CellsOf(each.Member, each.Call, report.IsAboutSlowCalls, isHex: false)))]),
             ["causes"] = VerdictJson.Texts(report.Causes),
-            ["notes"] = VerdictJson.Texts(report.Notes()),
+            ["notes"] = VerdictJson.Texts(report.Gaps()),
+            ["start"] = report.NoteOnStart(),
         };
     }
 

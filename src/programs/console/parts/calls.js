@@ -41,8 +41,12 @@ export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { s
   );
   fill(place, notesView(['Reading…']));
   try {
-    /** @type {{ titles: string[], calls: string[][], causes: string[], notes: string[] }} */
-    const { titles, calls, causes, notes } = await backend('calls', { key: toBase64(key), end, user, kind, limit }, { signal });
+    /** @type {{ titles: string[], calls: string[][], causes: string[], notes: string[], start?: string }} */
+    const { titles, calls, causes, notes, start } = await backend(
+      'calls',
+      { key: toBase64(key), end, user, kind, limit },
+      { signal },
+    );
     if (whenNone && !calls.length) {
       fill(place, notesView([whenNone]));
       return;
@@ -50,7 +54,7 @@ export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { s
 
     fill(
       place,
-      notesView(notes),
+      notesView(start && !isMinor ? [...notes, start] : notes),
       causes.map((cause) => h('p', { class: 'fault' }, cause)),
       calls.length ? tableOf(titles, calls) : h('p', {}, 'No recorded call matches.'),
     );

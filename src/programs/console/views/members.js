@@ -69,10 +69,7 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Version',
-        cell: ({ member: { quorateVersion, status } }) => [
-          quorateVersion && h('div', {}, `Quorate ${quorateVersion}`),
-          status && h('div', { class: quorateVersion && 'about' }, `etcd ${status.version}`),
-        ],
+        cell: ({ member }) => versionCell(member),
         state: ({ member }) => `${member.quorateVersion} ${member.status?.version}`,
       },
       { title: 'Raft index', cell: ({ member }) => member.status?.index ?? '', isNumber: true },
@@ -93,6 +90,7 @@ export async function view(page, _, signal) {
         title: 'Alarms',
         cell: ({ alarms }) => alarms.length > 0 && h('span', { class: 'bad' }, alarms.join(', ')),
         state: ({ alarms }) => alarms.join(),
+        isNeeded: ({ alarms }) => alarms.length > 0,
       },
       {
         title: 'Peer and client URLs',
@@ -133,6 +131,7 @@ export async function view(page, _, signal) {
       `${rows.length} ${rows.length === 1 ? 'member' : 'members'}, `,
       leader ? `led by ${leader.member.name}` : 'no leader',
       silent > 0 && `, ${silent} without an answer`,
+      spares.length > 0 && `, ${spares.length} ${spares.length === 1 ? 'spare' : 'spares'}`,
     );
   };
   fill(
@@ -206,6 +205,16 @@ function statusCell(row) {
     ...(row.member.status?.notices ?? []).map((notice) => h('div', { class: 'about' }, notice)),
   ];
 }
+
+/** @param {Member} member */
+const versionCell = ({ quorateVersion, status }) =>
+  Boolean(quorateVersion || status) &&
+  h(
+    'div',
+    { class: 'version' },
+    quorateVersion && h('div', {}, `Quorate ${quorateVersion}`),
+    status && h('div', { class: quorateVersion && 'about' }, `etcd ${status.version}`),
+  );
 
 /** @param {Row} row */
 function lagCell({ member, member: { lag } }) {

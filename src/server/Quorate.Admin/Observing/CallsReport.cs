@@ -45,7 +45,18 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         return kinds.Contains(Kind.Unspecified) ? null : kinds;
     }
 
-    public IEnumerable<string> Notes()
+    public IEnumerable<string> Notes() => Gaps().Append(NoteOnStart());
+
+    /// <summary>Says since when the members have recorded calls. Unlike the gaps, this applies to every report.</summary>
+    public string NoteOnStart()
+    {
+        IEnumerable<string> starts =
+            _responses.Select(each => $"{ReportCells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
+        return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
+    }
+
+    /// <summary>Returns a sentence for each reason why calls that match may be missing.</summary>
+    public IEnumerable<string> Gaps()
     {
         if (FindUnrecordedChange() is { } change)
         {
@@ -80,10 +91,6 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
                 response.Horizons.Select(each => $"{CallText.NameOf(each.Kind)} until {CallText.TimeOf(each.TimeUnixMs)}");
             yield return $"{ReportCells.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
         }
-
-        IEnumerable<string> starts =
-            _responses.Select(each => $"{ReportCells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
-        yield return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
     }
 
     /// <summary>Without this, readers would take the last listed call for the cause of the key's present state.</summary>

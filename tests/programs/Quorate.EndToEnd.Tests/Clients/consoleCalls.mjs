@@ -12,12 +12,13 @@ export async function culprit(name, password) {
   run(`etcdctl --endpoints=${base} ${PATIENT} --user=${name}:${password} del --prefix /app/gone/`);
   const place = `key?key=${encodeURIComponent(key)}`;
   const page = await open(place, { from: await serve(`--endpoints=${base}`, `--user=root:${password}`) });
-  await page.getByText('Records begin when a member starts').waitFor();
+  await row(page, 'Put').waitFor();
   const calls = await page.locator('tbody tr').allTextContents();
   assert.match(calls[0], new RegExp(`m1${name}127.*delete prefix /app/gone/ \\(1 deleted\\)$`));
   assert.match(calls[1], /m1root127.*put "\/app\/gone\/<img src=x onerror=alert\(1\)>\\u202e\\n"$/);
 
   await page.getByRole('link', { name: 'All recorded calls' }).click();
+  await page.getByText('Records begin when a member starts').waitFor();
   await page.getByLabel('Caller').fill('root');
   await button(page, 'Show').click();
   await row(page, 'Put').waitFor();

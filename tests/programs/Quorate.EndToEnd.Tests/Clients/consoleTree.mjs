@@ -18,7 +18,7 @@ export async function slowTree() {
   await page.goto(`${base}/console/#/key?key=/slow/deep/key`);
   const tree = page.getByLabel('Tree of keys');
   await tree.locator('[aria-current]', { hasText: 'key' }).waitFor();
-  await tree.getByText('Reading…').first().waitFor();
+  await tree.getByText('Reading…').last().waitFor();
 
   // This request for the second page of /slow/big/ starts behind its folder a/.
   isHeld = (request) => request.key === base64('/slow/big/a0');
