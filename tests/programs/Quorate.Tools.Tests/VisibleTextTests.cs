@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Quorate.CommandLine;
@@ -51,17 +52,20 @@ public sealed class VisibleTextTests
         Assert.Equal("\\u001b\\u202e\\u2066\n\n", output.ToString());
     }
 
-    [Fact]
-    public void Keys_and_values_are_printed_as_they_are()
+    [Theory]
+    [InlineData(false, "\e\u202e\n[\0\u202e\n")]
+    [InlineData(true, "\\x1b\u202e\n[\\u0000\\u202e\n")]
+    public void Keys_and_values_reach_a_script_unchanged(bool isTerminal, string printed)
     {
         using var output = new MemoryStream();
         Stream real = Printer.Output;
-        Printer.Output = output;
+        Printer.Output = isTerminal ? new TerminalStream(output) : output;
         var printer = Printer.For("simple", isHex: false);
         Printer.Output = real;
 
         printer.Bytes(ByteString.CopyFromUtf8("\e\u202e"));
+        printer.LineWithKeys("[\0\u202e");
 
-        Assert.Equal("\e\u202e\n"u8.ToArray(), output.ToArray());
+        Assert.Equal(printed, Encoding.UTF8.GetString(output.ToArray()));
     }
 }

@@ -310,7 +310,7 @@ internal static class AuthCommands
             foreach (Permission permission in response.Perm.Where(each =>
                 each.PermType == type || each.PermType == Permission.Types.Type.Readwrite))
             {
-                printer.Line("\t" + RangeText(permission.Key, permission.RangeEnd));
+                printer.LineWithKeys("\t" + RangeText(permission.Key, permission.RangeEnd));
             }
         }
     },

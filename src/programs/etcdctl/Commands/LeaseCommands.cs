@@ -113,8 +113,8 @@ internal static class LeaseCommands
             }
 
             printer.Write($"lease {GoText.LeaseId(id)} granted with TTL({response.GrantedTTL}s), remaining({response.TTL}s)");
-            printer.Line(withKeys ? $", attached keys([{string.Join(' ', response.Keys.Select(key => key.ToStringUtf8()))}])"
-                : "");
+            IEnumerable<string> keys = response.Keys.Select(key => key.ToStringUtf8());
+            printer.LineWithKeys(withKeys ? $", attached keys([{string.Join(' ', keys)}])" : "");
         },
         json => json.Object(() =>
         {

@@ -96,6 +96,13 @@ internal sealed class Printer
 
     public void Line(string text) => Write(text + "\n");
 
+    /// <summary>Writes a line that contains keys. It is escaped only for a terminal, since scripts need the exact keys.</summary>
+    public void LineWithKeys(string text)
+    {
+        _output.Write(Encoding.UTF8.GetBytes((_output is TerminalStream ? VisibleText.Lines(text) : text) + "\n"));
+        _output.Flush();
+    }
+
     /// <summary>Writes a key or a value and a line break, in hexadecimal if --hex is set.</summary>
     public void Bytes(ByteString bytes)
     {
