@@ -18,12 +18,12 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/etcdserverpb.KV/DeleteRange", RpcEffect.Write, RpcRight.PerRequest, "/v3/kv/deleterange"),
         new("/etcdserverpb.KV/Txn", RpcEffect.Transaction, RpcRight.PerRequest, "/v3/kv/txn"),
         new("/etcdserverpb.KV/Compact", RpcEffect.Admin, RpcRight.Root, "/v3/kv/compaction"),
-        new("/etcdserverpb.Watch/Watch", RpcEffect.Read, RpcRight.PerRequest, "/v3/watch") { IsLasting = true },
+        new("/etcdserverpb.Watch/Watch", RpcEffect.Read, RpcRight.PerRequest, "/v3/watch") { IsLongLivedStream = true },
         new("/etcdserverpb.Lease/LeaseGrant", RpcEffect.Write, RpcRight.Login, "/v3/lease/grant"),
         new("/etcdserverpb.Lease/LeaseRevoke", RpcEffect.Write, RpcRight.Login, "/v3/lease/revoke", "/v3/kv/lease/revoke"),
         new("/etcdserverpb.Lease/LeaseKeepAlive", RpcEffect.Renewal, RpcRight.PerRequest, "/v3/lease/keepalive")
         {
-            IsLasting = true,
+            IsLongLivedStream = true,
         },
         new("/etcdserverpb.Lease/LeaseTimeToLive", RpcEffect.Read, RpcRight.Login,
             "/v3/lease/timetolive", "/v3/kv/lease/timetolive"),
@@ -73,7 +73,10 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         },
         new("/v3electionpb.Election/Proclaim", RpcEffect.Write, RpcRight.PerRequest, "/v3/election/proclaim"),
         new("/v3electionpb.Election/Leader", RpcEffect.Read, RpcRight.PerRequest, "/v3/election/leader"),
-        new("/v3electionpb.Election/Observe", RpcEffect.Read, RpcRight.PerRequest, "/v3/election/observe") { IsLasting = true },
+        new("/v3electionpb.Election/Observe", RpcEffect.Read, RpcRight.PerRequest, "/v3/election/observe")
+        {
+            IsLongLivedStream = true,
+        },
         new("/v3electionpb.Election/Resign", RpcEffect.Write, RpcRight.PerRequest, "/v3/election/resign"),
         new("/quoratepb.Calls/CallList", RpcEffect.Read, RpcRight.User, "/v3/calls/list") { OnLearners = true, Inspects = true },
         new("/quoratepb.Calls/CallLoad", RpcEffect.Read, RpcRight.User, "/v3/calls/load") { OnLearners = true, Inspects = true },
@@ -90,7 +93,7 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/quoratepb.Contacts/Drain", RpcEffect.Admin, RpcRight.Root),
         new("/grpc.health.v1.Health/Check", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
         new("/grpc.health.v1.Health/List", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
-        new("/grpc.health.v1.Health/Watch", RpcEffect.Read, RpcRight.Anyone) { IsLasting = true, Inspects = true },
+        new("/grpc.health.v1.Health/Watch", RpcEffect.Read, RpcRight.Anyone) { IsLongLivedStream = true, Inspects = true },
     }.ToDictionary(method => method.FullName);
 
     /// <summary>
@@ -115,11 +118,11 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
     public bool CatchesUp { get; private init; }
 
     /// <summary>Whether it is a stream that may last for days.</summary>
-    public bool IsLasting { get; private init; }
+    public bool IsLongLivedStream { get; private init; }
 
     /// <summary>Whether it waits for a lock or an election.</summary>
     public bool WaitsForOthers { get; private init; }
 
     /// <summary>Whether calls last until the client or another call ends them.</summary>
-    public bool IsEndless => IsLasting || WaitsForOthers;
+    public bool IsLongLived => IsLongLivedStream || WaitsForOthers;
 }

@@ -30,6 +30,11 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     private const long ContainerMargin = 16 * MiB;
 
+    /// <summary>
+    /// Old states and events may each keep a sixth of <see cref="BufferHeap"/>, and less when the heap is nearly full.
+    /// </summary>
+    private const int HistoryDivisor = 6;
+
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapPart.Events + 1];
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
@@ -150,7 +155,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         HeapPart.Calls => RoomFor(part) / 3 * 2,
         HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
         HeapPart.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
-        HeapPart.OldStates or HeapPart.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / 6),
+        HeapPart.OldStates or HeapPart.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
         _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
     };
 

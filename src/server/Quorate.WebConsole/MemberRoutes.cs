@@ -99,7 +99,7 @@ internal static class MemberRoutes
 
     private static string? FindRemovalObstacle(ClusterVerdict verdict, MemberObservation member) => verdict.Voters switch
     {
-        _ when member.IsLearner || verdict.SpareWithout(member) >= 0 => null,
+        _ when member.IsLearner || verdict.QuorumMarginWithout(member) >= 0 => null,
         1 => "It is the last voter.",
         _ => $"The cluster would lose its quorum: too few of the {verdict.Voters - 1} other voters are known to be up.",
     };

@@ -19,6 +19,6 @@ public sealed class RpcMethodTests
         method => Assert.Contains(s_declared[method.FullName].File, RpcMethod.Files));
 
     [Fact]
-    public void Each_stream_of_requests_is_lasting() => Assert.All(
-        s_declared.Where(each => each.Value.IsClientStreaming), each => Assert.True(RpcMethod.All[each.Key].IsLasting));
+    public void Each_stream_of_requests_is_long_lived() => Assert.All(
+        s_declared.Where(each => each.Value.IsClientStreaming), each => Assert.True(RpcMethod.All[each.Key].IsLongLivedStream));
 }

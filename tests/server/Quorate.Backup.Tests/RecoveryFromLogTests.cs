@@ -27,7 +27,7 @@ public sealed class RecoveryFromLogTests : IDisposable
         for (int round = 0; round < 2; round++)
         {
             DirectoryReport report = DamageAndRead($"{round}", damage);
-            var survivors = new Survivors([report]);
+            var survivors = new SurvivingMembers([report]);
             Assert.Equal((false, false), (survivors.HasQuorum, survivors.MayHaveLost));
             QuorumRecovery.Apply(report, $"{report.Path}/member/wal", $"{_folder}/{round + 1}", [PeerUrl]);
             await WriteAsync($"{round + 1}", keysBefore: 20 * (round + 1));

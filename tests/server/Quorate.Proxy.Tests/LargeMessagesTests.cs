@@ -45,7 +45,11 @@ public sealed class LargeMessagesTests
     private static async Task<RangeResponse> ReceiveAsync(int maxSize)
     {
         using var channel = GrpcChannel.ForAddress("http://127.0.0.1",
-            new GrpcChannelOptions { HttpHandler = new ResponseGate(new Member(), maxSize), MaxReceiveMessageSize = maxSize });
+            new GrpcChannelOptions
+            {
+                HttpHandler = new ResponseBudgetHandler(new Member(), maxSize),
+                MaxReceiveMessageSize = maxSize,
+            });
         using ResponseMemory memory = ResponseMemory.Current = new ResponseMemory(new Accounts(32 << 20).Create(), default);
         return await new KV.KVClient(channel.Intercept(new LargeMessages())).RangeAsync(new RangeRequest());
     }

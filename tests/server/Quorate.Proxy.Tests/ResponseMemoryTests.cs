@@ -25,7 +25,7 @@ public sealed class ResponseMemoryTests
     {
         byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
-        await using var stream = new GatedStream(new MemoryStream(body), memory);
+        await using var stream = new BudgetedResponseStream(new MemoryStream(body), memory);
         var copy = new MemoryStream();
         await stream.CopyToAsync(copy, size, Cancellation);
         Assert.Equal([.. Message(0), .. LargeMessages.Placeholder.Span, .. Message(3), 0, 0], copy.ToArray());
@@ -73,7 +73,7 @@ public sealed class ResponseMemoryTests
     {
         byte[] message = new byte[5 + size];
         BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), size);
-        await using var stream = new GatedStream(new MemoryStream(message), memory);
+        await using var stream = new BudgetedResponseStream(new MemoryStream(message), memory);
         await stream.ReadExactlyAsync(new byte[5], Cancellation);
     }
 

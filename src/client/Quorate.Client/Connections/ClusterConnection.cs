@@ -29,6 +29,9 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     private const int MostAuthChanges = 50;
 
+    /// <summary>
+    /// When a member has no leader, a call waits at most this long for the check of the other endpoints before it tries again.
+    /// </summary>
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>

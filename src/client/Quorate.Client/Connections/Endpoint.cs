@@ -10,6 +10,12 @@ namespace Quorate.Client.Connections;
 internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, AddressBook names, Action<Endpoint> changed,
     CancellationToken disposed)
 {
+    /// <summary>
+    /// The most times that <see cref="Backoff"/> doubles. Failed endpoints, learners and members without a leader are then still
+    /// checked every few seconds, so they are used again soon after they can serve.
+    /// </summary>
+    private const int MaxBackoffDoublings = 3;
+
     /// <summary>How long a call waits for its response before the client checks the health of its connection.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
@@ -75,7 +81,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     public TimeSpan Age => _time.GetElapsedTime(Volatile.Read(ref _changedAt));
 
     /// <summary>The pause before a degraded or failed endpoint is checked again while others are ready: 0.5 to 4 s.</summary>
-    public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, 3));
+    public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, MaxBackoffDoublings));
 
     /// <summary>
     /// Checks the member's health and updates the state, connecting first if necessary. Concurrent callers share one check. The

@@ -19,7 +19,8 @@ internal sealed class MemberConnection
 {
     /// <summary>
     /// The initial HTTP/2 flow-control window of a call, in bytes. It is enough for the largest value that members accept by
-    /// default. .NET would start each call at 64 KiB, and spend a round trip on each doubling.
+    /// default. .NET would start each call at 64 KiB, and spend a round trip on each doubling. The cost is that .NET buffers this
+    /// much for a slow reader.
     /// </summary>
     public const int StreamWindow = 2 * 1024 * 1024;
 

@@ -150,7 +150,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             (null, { IsLearner: false, ClientUrls.Count: > 0 } voter) => Finish(voter),
             ({ } old, { IsLearner: false, IsUp: true } voter) => RetireAsync(old, voter),
             ({ IsUp: false } old, null) => RemoveIfDeadAsync(old),
-            ({ Condition: MemberCondition.Down } old, _) when HasLastingSilence(old) && Verdict.SpareWithout(old) >= 0 =>
+            ({ Condition: MemberCondition.Down } old, _) when HasLastingSilence(old) && Verdict.QuorumMarginWithout(old) >= 0 =>
                 RemoveAsync(old),
             ({ } old, null) when !goal.FitsBeside(old) => throw Runs(old, "is running"),
             (_, null) when goal.PeerUrls.Count > 0 => AddAsync(),
@@ -171,7 +171,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
-        int spare = Verdict.SpareWithout(old);
+        int spare = Verdict.QuorumMarginWithout(old);
         bool canAdd = goal.PeerUrls.Count > 0 && goal.FitsBeside(old);
         if (spare < 0)
         {
@@ -292,7 +292,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         // further failure matters more than finishing the replacement.
         MemberObservation? down = Verdict.Members
             .FirstOrDefault(each => each is { IsLearner: false, IsUp: false } && each != old);
-        if (down is not null && (old.IsUp || Verdict.SpareWithout(old) < 0))
+        if (down is not null && (old.IsUp || Verdict.QuorumMarginWithout(old) < 0))
         {
             Wait($"voter {down.Label} is not up; {old.Label} stays until that one is back or removed");
             return;

@@ -18,6 +18,12 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private const int Overhead = 200;
 
     /// <summary>
+    /// A watch may buffer a sixteenth of the memory that all watches share, which is 4 MiB by default. Beyond that, a watch of
+    /// events leaves a shared stream, so that it delays no other watch. It catches up when its reader has.
+    /// </summary>
+    private const int BufferDivisor = 16;
+
+    /// <summary>
     /// How long a successor must exist before it replaces the current watch, unless it delivers events earlier. A member first
     /// confirms a watch whose start revision is compacted, and cancels it only later; etcd checks for that every 100 ms.
     /// </summary>
@@ -79,7 +85,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     public long UnreadBytes { get; set; }
 
     /// <summary>Whether the reader is so far behind that the watch takes no more events.</summary>
-    public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / 16;
+    public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
 
     /// <summary>
     /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch that is catching up

@@ -65,7 +65,7 @@ public sealed class ClusterVerdict
     /// Returns by how many the voters that are up would exceed the quorum if this voter were removed; negative if they would be
     /// too few.
     /// </summary>
-    internal int SpareWithout(MemberObservation voter) => VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Voters - 1);
+    internal int QuorumMarginWithout(MemberObservation voter) => VotersUp - (voter.IsUp ? 1 : 0) - Majority.Of(Voters - 1);
 
     /// <summary>
     /// Returns a copy with additional concerns that only the observer can know, such as those about its own endpoints.

@@ -49,7 +49,7 @@ internal static class RecoverCommand
             throw CommandException.BadArguments("--wal-dir must name one directory for each data directory");
         }
 
-        var survivors = new Survivors(ReadAll(context, logs));
+        var survivors = new SurvivingMembers(ReadAll(context, logs));
         var addresses = new NewAddresses(context.Flags.Get(s_newPeerUrls), survivors);
         string output = context.Flags.Get(s_dataDir) is { Length: > 0 } given ? given
             : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
@@ -170,7 +170,7 @@ internal static class RecoverCommand
         directories.Zip(logs).FirstOrDefault(pair => pair.First == report.Path && pair.Second.Length > 0).Second;
 
     /// <summary>Prints the command that makes the new cluster.</summary>
-    private static void Advise(UtlContext context, Survivors survivors, IReadOnlyList<string> answering, string output)
+    private static void Advise(UtlContext context, SurvivingMembers survivors, IReadOnlyList<string> answering, string output)
     {
         IEnumerable<string> flags =
             context.Flags.ToArguments([s_walDir, s_newPeerUrls, s_skipPeerCheck, .. ConnectionFlags.TlsFiles]);

@@ -8,7 +8,7 @@ internal static class RecoveryFindings
 {
     /// <param name="answering">The result of <see cref="PeerCheck"/>.</param>
     /// <param name="makesNewCluster">Whether the next step is a new cluster, and not a restart of the members.</param>
-    public static IEnumerable<string> Describe(Survivors survivors, IReadOnlyList<string> answering, bool makesNewCluster)
+    public static IEnumerable<string> Describe(SurvivingMembers survivors, IReadOnlyList<string> answering, bool makesNewCluster)
     {
         foreach (DirectoryReport report in survivors.Reports)
         {
@@ -64,20 +64,20 @@ internal static class RecoveryFindings
             + $"{report.LastTerm}, {database}";
     }
 
-    private static string Count(Survivors survivors)
+    private static string Count(SurvivingMembers survivors)
     {
         string Numbers(IReadOnlyList<ulong> voters)
         {
             int present = survivors.CountPresent(voters);
-            return $"{voters.Count} voting members, and needs {Survivors.QuorumOf(voters)} of them. "
+            return $"{voters.Count} voting members, and needs {SurvivingMembers.QuorumOf(voters)} of them. "
                 + $"{present} {(present == 1 ? "is" : "are")} here";
         }
 
         return "The cluster has " + string.Join(".\nIf a change in the logs was committed, which they do not show, it has ",
-            survivors.Memberships.Select(Survivors.VotersOf).Select(Numbers).Distinct());
+            survivors.Memberships.Select(SurvivingMembers.VotersOf).Select(Numbers).Distinct());
     }
 
-    private static string Verdict(Survivors survivors, IReadOnlyList<string> answering)
+    private static string Verdict(SurvivingMembers survivors, IReadOnlyList<string> answering)
     {
         if (answering.Count > 0)
         {
@@ -92,7 +92,7 @@ internal static class RecoveryFindings
         return survivors.IsChanging ? "the quorum is lost, since the members cannot count on either" : "the quorum is lost";
     }
 
-    private static string Loss(Survivors survivors)
+    private static string Loss(SurvivingMembers survivors)
     {
         if (!survivors.MayHaveLost)
         {

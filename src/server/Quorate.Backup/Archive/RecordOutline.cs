@@ -63,7 +63,7 @@ internal sealed class RecordOutline(Stream file)
     {
         (false, Record.BaseFieldNumber) => ReadMessage(length, isBase: true),
         (false, Record.AccountsFieldNumber) => ReadBytes(length, s_noAccounts),
-        (false, Record.AdministrationFieldNumber) or (true, BaseSnapshot.AdministrationFieldNumber) => ReadBytes(length, []),
+        (false, Record.AuthAndMembersFieldNumber) or (true, BaseSnapshot.AuthAndMembersFieldNumber) => ReadBytes(length, []),
         _ => ReadBytes(length, substitute: null),
     };
 

@@ -26,7 +26,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
 
     /// <summary>The time limit for the final requests to the cluster when the backup is stopped.</summary>
-    private static readonly TimeSpan s_farewell = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan s_shutdownTimeout = TimeSpan.FromSeconds(3);
 
     private readonly MetadataRecorder _metadata = new(source, writer, run.Clock);
     private long _visitedAt;
@@ -49,7 +49,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
             writer.DropPartialRevision();
             if (cancellation.IsCancellationRequested)
             {
-                using var limit = new CancellationTokenSource(s_farewell);
+                using var limit = new CancellationTokenSource(s_shutdownTimeout);
                 await AskAsync(recordsAll: false, limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
@@ -145,7 +145,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
             await CheckAsync(cancellation).ConfigureAwait(false);
         }
 
-        jobs.StartIfDue(_metadata.Administration);
+        jobs.StartIfDue(_metadata.AuthAndMembers);
         run.Retention.StartIfDue();
         run.Report.ShowRevision(writer.Revision, series.Saved);
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
@@ -159,7 +159,7 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
     {
         await CheckAsync(cancellation).ConfigureAwait(false);
         await _metadata.RecordLeasesAsync(cancellation).ConfigureAwait(false);
-        await _metadata.RecordAdministrationAsync(recordsAll, cancellation).ConfigureAwait(false);
+        await _metadata.RecordAuthAndMembersAsync(recordsAll, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>

@@ -51,8 +51,8 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         && (_job.GetAwaiter().GetResult().NewBase?.Content.Revision ?? 0) <= writer.Revision;
 
     /// <summary>Starts the most urgent job that is due, unless there is one already.</summary>
-    /// <param name="administration">What was last read of users and roles.</param>
-    public void StartIfDue(Administration? administration)
+    /// <param name="authAndMembers">What was last read of users and roles.</param>
+    public void StartIfDue(AuthAndMembers? authAndMembers)
     {
         BackupTime now = run.Clock.Now;
         if (_job is not null)
@@ -62,12 +62,12 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
 
         if (IsBaseDue(now) && run.Bases.Allows(now.Steady))
         {
-            Start(run.Bases, (source, _) => DownloadAsync(source, administration, isBase: true));
+            Start(run.Bases, (source, _) => DownloadAsync(source, authAndMembers, isBase: true));
         }
-        else if (HasBase && administration is not null && run.Accounts.Allows(now.Steady)
-            && AdministrationText.AccountsDigest(administration) != writer.Position.AccountsDigest)
+        else if (HasBase && authAndMembers is not null && run.Accounts.Allows(now.Steady)
+            && AuthAndMembersText.AccountsDigest(authAndMembers) != writer.Position.AccountsDigest)
         {
-            Start(run.Accounts, (source, _) => DownloadAsync(source, administration, isBase: false));
+            Start(run.Accounts, (source, _) => DownloadAsync(source, authAndMembers, isBase: false));
         }
         else if (HasBase && now.Steady >= _hashDue && writer.Revision >= first && writer.Revision != _hashed
             && run.Hashes.Allows(now.Steady))
@@ -92,8 +92,8 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
             _hashDue = now.Steady + HashInterval;
         }
 
-        if (result.Snapshot is { AccountRows: { } rows, Administration: var description }
-            && AdministrationText.AccountsDigest(description) is var digest && digest != position.AccountsDigest)
+        if (result.Snapshot is { AccountRows: { } rows, AuthAndMembers: var description }
+            && AuthAndMembersText.AccountsDigest(description) is var digest && digest != position.AccountsDigest)
         {
             writer.Add(new Record { Accounts = new Accounts { Description = description } }, now, rows.Stream);
             position.AccountsDigest = digest;
@@ -187,7 +187,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         }
     });
 
-    private async Task<Result> DownloadAsync(SourceMember source, Administration? known, bool isBase)
+    private async Task<Result> DownloadAsync(SourceMember source, AuthAndMembers? known, bool isBase)
     {
         run.Report.Info(isBase ? "taking a base snapshot" : "taking a snapshot to copy the changed users and roles",
             ("endpoint", source.Endpoint));
@@ -224,7 +224,7 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
         var info = new BaseSnapshot
         {
             Revision = file.Revision,
-            Administration = snapshot.Administration,
+            AuthAndMembers = snapshot.AuthAndMembers,
             Size = size,
             Saved = saved,
         };

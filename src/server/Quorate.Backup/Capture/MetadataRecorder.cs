@@ -21,7 +21,7 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
     private readonly HashSet<long> _unread = [.. writer.Position.UnreadLeases];
 
     /// <summary>Users, roles and members as they were last read; null before that.</summary>
-    public Administration? Administration { get; private set; }
+    public AuthAndMembers? AuthAndMembers { get; private set; }
 
     /// <summary>Remembers the leases that keys were attached to.</summary>
     public void Note(IEnumerable<Event> changes) =>
@@ -48,18 +48,18 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
     }
 
     /// <param name="always">Whether to record them even if nothing has changed.</param>
-    public async Task RecordAdministrationAsync(bool always, CancellationToken cancellation)
+    public async Task RecordAuthAndMembersAsync(bool always, CancellationToken cancellation)
     {
-        Administration = await AdministrationReader.ReadAsync(source, Administration, clock, cancellation).ConfigureAwait(false);
+        AuthAndMembers = await AuthAndMembersReader.ReadAsync(source, AuthAndMembers, clock, cancellation).ConfigureAwait(false);
         Position position = writer.Position;
-        ByteString digest = AdministrationText.Digest(Administration);
-        if (always || digest != position.AdministrationDigest)
+        ByteString digest = AuthAndMembersText.Digest(AuthAndMembers);
+        if (always || digest != position.AuthAndMembersDigest)
         {
-            Administration.Previous = position.AdministrationRead;
-            writer.Add(new Record { Administration = Administration }, clock.Now);
+            AuthAndMembers.Previous = position.AuthAndMembersRead;
+            writer.Add(new Record { AuthAndMembers = AuthAndMembers }, clock.Now);
         }
 
-        (position.AdministrationDigest, position.AdministrationRead) = (digest, Administration.Read);
+        (position.AuthAndMembersDigest, position.AuthAndMembersRead) = (digest, AuthAndMembers.Read);
     }
 
     /// <summary>Completes the position for a segment that is about to be saved.</summary>

@@ -9,22 +9,22 @@ namespace Quorate.Backup.Capture;
 
 /// <summary>A snapshot of a member in a temporary file, whose hash and pages have been verified.</summary>
 /// <param name="Begun">When the first bytes arrived. The snapshot has the state of a moment just before that.</param>
-/// <param name="Administration">The users, roles and members that the cluster reported just before the snapshot.</param>
+/// <param name="AuthAndMembers">The users, roles and members that the cluster reported just before the snapshot.</param>
 /// <param name="AccountRows">
 /// The rows of the snapshot's users and roles. Null if those changed while the snapshot began, because they might then not match
-/// <c>Administration</c>.
+/// <c>AuthAndMembers</c>.
 /// </param>
 internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, BackupTime Begun,
-    Administration Administration, ScratchFile? AccountRows) : IDisposable
+    AuthAndMembers AuthAndMembers, ScratchFile? AccountRows) : IDisposable
 {
     /// <param name="known">What was last read of users and roles.</param>
     /// <exception cref="IOException">The disk is full or fails, or the snapshot is damaged.</exception>
     /// <exception cref="RpcException">The member was lost.</exception>
     public static async Task<SnapshotDownload> RunAsync(SourceMember source, IBackupStore store, BackupClock clock,
-        Administration? known, ShowProgress progress, CancellationToken cancellation)
+        AuthAndMembers? known, ShowProgress progress, CancellationToken cancellation)
     {
         string name = $"the snapshot of {source.Endpoint}";
-        Administration before = await AdministrationReader.ReadAsync(source, known, clock, cancellation).ConfigureAwait(false);
+        AuthAndMembers before = await AuthAndMembersReader.ReadAsync(source, known, clock, cancellation).ConfigureAwait(false);
         using AsyncServerStreamingCall<SnapshotResponse> call =
             await source.OpenSnapshotAsync(cancellation).ConfigureAwait(false);
         IAsyncStreamReader<SnapshotResponse> parts = call.ResponseStream;
@@ -34,7 +34,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
         }
 
         BackupTime begun = clock.Now;
-        Administration after = await AdministrationReader.ReadAsync(source, before, clock, cancellation).ConfigureAwait(false);
+        AuthAndMembers after = await AuthAndMembersReader.ReadAsync(source, before, clock, cancellation).ConfigureAwait(false);
         long size = parts.Current.Blob.Length + (long)parts.Current.RemainingBytes;
         var file = ScratchFile.Create(store, size);
         ScratchFile? rows = null;
@@ -48,7 +48,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
             while (await parts.MoveNext(cancellation).ConfigureAwait(false));
 
             CheckHash(file.Stream, name, progress, cancellation);
-            bool isSame = AdministrationText.AccountsDigest(before) == AdministrationText.AccountsDigest(after);
+            bool isSame = AuthAndMembersText.AccountsDigest(before) == AuthAndMembersText.AccountsDigest(after);
             rows = isSame ? ScratchFile.Create(store, 0) : null;
             return new SnapshotDownload(file, SnapshotContent.Read(file, name, rows?.Stream), begun, before, rows);
         }

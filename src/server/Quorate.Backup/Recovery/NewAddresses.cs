@@ -11,7 +11,7 @@ internal sealed class NewAddresses
     private readonly Dictionary<ulong, IReadOnlyList<string>> _peerUrls = [];
 
     /// <exception cref="BackupException">The text is malformed, names an unknown member, or repeats a URL.</exception>
-    public NewAddresses(string text, Survivors survivors)
+    public NewAddresses(string text, SurvivingMembers survivors)
     {
         ClusterMember[] members = [.. survivors.Best.Cluster.Sorted.Append(survivors.Best.LastKnown).DistinctBy(each => each.Id)];
         foreach ((string name, IReadOnlyList<string> urls) in Parse(text))

@@ -15,7 +15,7 @@ internal static class QuorumRecovery
 {
     /// <param name="answering">The result of <see cref="PeerCheck"/>.</param>
     /// <exception cref="BackupException">A member of the old cluster may still run.</exception>
-    public static void CheckStopped(Survivors survivors, IReadOnlyList<string> answering)
+    public static void CheckStopped(SurvivingMembers survivors, IReadOnlyList<string> answering)
     {
         if (survivors.Reports.FirstOrDefault(report => PrivateFile.IsInUse($"{report.Path}/member/snap/db")) is { } running)
         {

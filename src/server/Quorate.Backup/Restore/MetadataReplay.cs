@@ -24,13 +24,13 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     private readonly Dictionary<UInt128, long> _leased = [];
     private readonly Dictionary<long, long> _seconds = [];
     private readonly long _since = info is null ? 0 : BackupTime.Of(info).Steady;
-    private readonly Administration? _ofBase = info?.Base.Administration;
+    private readonly AuthAndMembers? _ofBase = info?.Base.AuthAndMembers;
 
     /// <summary>
     /// The last reading of users and roles up to the restore point. The next field has the first reading after the point.
     /// </summary>
-    private Administration? _wanted = info?.Base.Administration;
-    private Administration? _next;
+    private AuthAndMembers? _wanted = info?.Base.AuthAndMembers;
+    private AuthAndMembers? _next;
     private Accounts? _copy;
     private Position? _position;
     private bool _isPastCopy;
@@ -40,7 +40,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     /// <summary>Whether all records that matter have been seen, so that later segments need not be read.</summary>
     public bool IsComplete => _position is null
         ? _isPastChanges
-        : _position.AdministrationRead is { } read && !IsByPoint(read) && (HasWantedAccounts || _isPastCopy)
+        : _position.AuthAndMembersRead is { } read && !IsByPoint(read) && (HasWantedAccounts || _isPastCopy)
             && _position.UnreadLeases.Count == 0;
 
     /// <summary>Whether users and roles may not be those of the point. A note says so.</summary>
@@ -49,7 +49,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     /// <summary>The leases that were restored with the default time to live, because their own is not known.</summary>
     public IReadOnlyList<long> GuessedLeases { get; private set; } = [];
 
-    private Administration? Restored => _copy?.Description ?? _ofBase;
+    private AuthAndMembers? Restored => _copy?.Description ?? _ofBase;
 
     private bool HasWantedAccounts => HaveSameAccounts(Restored, _wanted);
 
@@ -86,7 +86,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             _seconds[lease.Id] = lease.TtlSeconds;
         }
 
-        if ((record.Administration ?? record.Accounts?.Description) is not { } state)
+        if ((record.AuthAndMembers ?? record.Accounts?.Description) is not { } state)
         {
             return;
         }
@@ -162,8 +162,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         return [.. notes, .. doubts];
     }
 
-    private static bool HaveSameAccounts(Administration? one, Administration? other) => one is not null && other is not null
-        && AdministrationText.AccountsDigest(one) == AdministrationText.AccountsDigest(other);
+    private static bool HaveSameAccounts(AuthAndMembers? one, AuthAndMembers? other) => one is not null && other is not null
+        && AuthAndMembersText.AccountsDigest(one) == AuthAndMembersText.AccountsDigest(other);
 
     private bool IsPast(Record record) => record.Changes?.Events[^1].Kv.ModRevision > point.Revision;
 
@@ -234,7 +234,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
         // The last reading may be older than the restore point. When a cluster is lost, the changes received so far are still
         // saved, but it can no longer be asked for its users.
-        if (_position?.AdministrationRead is { } last && IsByPoint(last)
+        if (_position?.AuthAndMembersRead is { } last && IsByPoint(last)
             && (last.Revision < point.Revision || last.Steady + Inexactness < point.Steady))
         {
             yield return $"Users and roles were last read at {Moments.Text(last.Time)}: later changes of them are missing.";
@@ -248,12 +248,12 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         {
             yield return "Users and roles are those of an earlier snapshot, since none has those of this moment. "
                 + "Changed after it:";
-            foreach (string change in AdministrationText.Compare(Restored, _wanted!))
+            foreach (string change in AuthAndMembersText.Compare(Restored, _wanted!))
             {
                 yield return $"  {change}";
             }
         }
-        else if (AdministrationText.HidesPasswordChanges(Restored))
+        else if (AuthAndMembersText.HidesPasswordChanges(Restored))
         {
             yield return "The cluster did not report when a password was changed or authentication was turned on, as etcd 3.4 "
                 + "does not: these are as in the last snapshot.";
@@ -264,7 +264,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         {
             yield return $"Users or roles were changed between {Moments.Text(previous.Time)} and "
                 + $"{Moments.Text(_next.Read.Time)}. That counts as later, so the restore is without:";
-            foreach (string change in AdministrationText.Compare(_wanted, _next))
+            foreach (string change in AuthAndMembersText.Compare(_wanted, _next))
             {
                 yield return $"  {change}";
             }

@@ -9,7 +9,8 @@ namespace Quorate.Http.Http2;
 internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive, long share)
 {
     /// <summary>
-    /// The initial size of the input buffer in bytes. It is enough for a client that only watches and renews leases.
+    /// The initial size of the input buffer in bytes. It is enough for a client that only watches and renews leases. An idle
+    /// connection keeps only this buffer, so it is small.
     /// </summary>
     private const int FirstInput = 512;
 

@@ -13,7 +13,7 @@ internal abstract class GrpcMethod
     /// Whether calls last until the client or another call ends them, such as waiting for a lock. A server that stops does not
     /// wait for them.
     /// </summary>
-    public virtual bool IsEndless => false;
+    public virtual bool IsLongLived => false;
 
     /// <summary>
     /// Starts to handle a request. It runs on the thread that reads the connection, so it must return quickly. Errors go to the

@@ -64,7 +64,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// it. That excludes streams and plain HTTP requests whose response has begun, which may last for any time.
     /// </summary>
     public bool IsInProgress => IsStarted && Pending is null
-        && !(Head.GrpcMethod is { } method ? method.IsEndless || (method.IsStream && IsBegun) : IsBegun);
+        && !(Head.GrpcMethod is { } method ? method.IsLongLived || (method.IsStream && IsBegun) : IsBegun);
 
     /// <summary>The ASP.NET side of a request that is not a gRPC call; otherwise null.</summary>
     public HttpExchange? Exchange { get; set; }

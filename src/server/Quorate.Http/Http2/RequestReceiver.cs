@@ -200,7 +200,7 @@ internal sealed class RequestReceiver(
 
         // The budget assumes that calls cause twice their counted size in garbage. A long-lived stream causes little, so only
         // half of its size is charged.
-        return head.GrpcMethod is { IsStream: true } or { IsEndless: true }
+        return head.GrpcMethod is { IsStream: true } or { IsLongLived: true }
             ? streams.TryCount(stream) && stream.TryCharge((connection.Server.StreamSize / 2) + head.Size, budget.StreamHeadroom)
             : stream.TryCharge((head.GrpcMethod is null ? ExchangeSize : CallSize) + head.Size, budget.CallHeadroom);
     }

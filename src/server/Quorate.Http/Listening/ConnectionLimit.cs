@@ -18,7 +18,9 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     /// <summary>The time between attempts to accept a connection during a shortage.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
+    /// <summary>While the heap is short, a port with many connections gains only this many per second.</summary>
     private const int AcceptsInARow = 16;
+
     private const long WarningMilliseconds = 60_000;
     private const long CollectionMilliseconds = 5000;
 

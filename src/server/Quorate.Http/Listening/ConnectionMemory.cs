@@ -23,6 +23,9 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     private const long HandshakeExtra = 40 << 10;
     private const long Http1Extra = 11 << 10;
 
+    /// <summary>Streams may always take an eighth of the room, so that leaked connections cannot stop all watches.</summary>
+    private const int StreamRoomDivisor = 8;
+
     private HeapPlan _plan = plan;
     private long _streams;
     private long _native;
@@ -61,7 +64,8 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     public bool TryAddStream(long bytes, long connections)
     {
         long streams = Interlocked.Add(ref _streams, bytes);
-        if (streams <= Math.Max(Room / 8, Least * bytes) || CapacityBeside(streams, handshakes: 0) >= connections + Least)
+        if (streams <= Math.Max(Room / StreamRoomDivisor, Least * bytes)
+            || CapacityBeside(streams, handshakes: 0) >= connections + Least)
         {
             return true;
         }

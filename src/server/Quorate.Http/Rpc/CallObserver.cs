@@ -10,7 +10,7 @@ internal abstract class CallObserver
     public abstract int MaxReceiveBytes { get; }
 
     /// <summary>Whether calls last until the client or another call ends them, such as waiting for a lock.</summary>
-    public virtual bool IsEndless => false;
+    public virtual bool IsLongLived => false;
 
     /// <summary>Called when a call starts. An error status refuses the call.</summary>
     public virtual Status Started(GrpcCall call) => Status.DefaultSuccess;

@@ -13,7 +13,7 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
 {
     public override int MaxFrame => MessagePrefix.Length + observer.MaxReceiveBytes;
 
-    public override bool IsEndless => observer.IsEndless;
+    public override bool IsLongLived => observer.IsLongLived;
 
     public string Path => path;
 

@@ -10,8 +10,11 @@ namespace Quorate.Http.Rpc;
 /// <param name="window">
 /// The total number of requests that may be in progress. The streams that read ahead share it equally.
 /// </param>
-internal sealed class RequestPipeline(int window = 4096)
+internal sealed class RequestPipeline(int window = RequestPipeline.DefaultWindow)
 {
+    /// <summary>The window is large, so that many lease renewals can share one round trip to the leader.</summary>
+    public const int DefaultWindow = 4096;
+
     /// <summary>The approximate memory of a request in progress, in bytes.</summary>
     private const int RequestSize = 1024;
 

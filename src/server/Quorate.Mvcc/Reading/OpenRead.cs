@@ -20,7 +20,8 @@ internal sealed class OpenRead(StateReclaimer states, StateView reading) : State
 
     /// <summary>
     /// The most bytes that a read uses to keep rows between planning and sending. Further rows are looked up twice: once for the
-    /// size of the response, and again when they are sent.
+    /// size of the response, and again when they are sent. If such rows belong to a sorted or filtered keys-only list, they are
+    /// then read from the database and not from the index.
     /// </summary>
     private const int MaxKept = 4 << 20;
 

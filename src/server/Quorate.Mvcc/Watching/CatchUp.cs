@@ -102,17 +102,17 @@ internal sealed class CatchUp(WatchFeed feed)
     /// <summary>Runs a step on this thread. Returns false if no watcher was ready, or if memory was short.</summary>
     public bool StepAtOnce()
     {
-        using HistoryPart? part = Read(isInTurn: false);
-        if (part is null)
+        using CatchUpBatch? batch = Read(isInTurn: false);
+        if (batch is null)
         {
             return false;
         }
 
-        while (DeliverNext(part, isInTurn: false))
+        while (DeliverNext(batch, isInTurn: false))
         {
         }
 
-        return !part.WasRefused;
+        return !batch.WasRefused;
     }
 
     private async Task RunAsync()
@@ -141,24 +141,24 @@ internal sealed class CatchUp(WatchFeed feed)
     }
 
     /// <summary>
-    /// Reads one part of the history and delivers it, awaiting a turn between watchers. Returns null if no watcher was ready. It
-    /// returns only the cost and not the part, so that the events can be collected during the following pause.
+    /// Reads one batch of the history and delivers it, awaiting a turn between watchers. Returns null if no watcher was ready. It
+    /// returns only the cost and not the batch, so that the events can be collected during the following pause.
     /// </summary>
     private async ValueTask<(TimeSpan Cost, bool WasRefused)?> StepAsync(Job job)
     {
-        using HistoryPart? part = Read(isInTurn: true);
-        while (part is not null && DeliverNext(part, isInTurn: true))
+        using CatchUpBatch? batch = Read(isInTurn: true);
+        while (batch is not null && DeliverNext(batch, isInTurn: true))
         {
             await job.TurnAsync();
         }
 
-        return part is null ? null : (part.Cost, part.WasRefused);
+        return batch is null ? null : (batch.Cost, batch.WasRefused);
     }
 
-    /// <summary>Reads the next part of the history for some watchers. Returns null if none is ready.</summary>
-    private HistoryPart? Read(bool isInTurn)
+    /// <summary>Reads the next batch of the history for some watchers. Returns null if none is ready.</summary>
+    private CatchUpBatch? Read(bool isInTurn)
     {
-        HistoryPart part;
+        CatchUpBatch batch;
         lock (feed.Lock)
         {
             if (_ready.Count == 0)
@@ -167,20 +167,20 @@ internal sealed class CatchUp(WatchFeed feed)
                 return null;
             }
 
-            part = new HistoryPart(_reading = DequeueNext(), feed.Account.HasSpareMemory ? MaxBytes : MaxBytes / 16);
+            batch = new CatchUpBatch(_reading = DequeueNext(), feed.Account.HasSpareMemory ? MaxBytes : MaxBytes / 16);
         }
 
-        part.Read(feed.Hub, feed.Account, _shortfall);
-        _shortfall = part.Shortfall;
-        return part;
+        batch.Read(feed.Hub, feed.Account, _shortfall);
+        _shortfall = batch.Shortfall;
+        return batch;
     }
 
     /// <summary>Queues the events for the next watcher of a step. Returns false if all have been served.</summary>
-    private bool DeliverNext(HistoryPart part, bool isInTurn)
+    private bool DeliverNext(CatchUpBatch batch, bool isInTurn)
     {
         lock (feed.Lock)
         {
-            if (!part.Watchers.TryDequeue(out (Watcher Watcher, long Next) taken))
+            if (!batch.Watchers.TryDequeue(out (Watcher Watcher, long Next) taken))
             {
                 _reading = [];
                 return false;
@@ -189,7 +189,7 @@ internal sealed class CatchUp(WatchFeed feed)
             feed.IsInTurn = isInTurn;
             if (taken.Watcher.State == WatcherState.Reading)
             {
-                Deliver(taken.Watcher, taken.Next, part);
+                Deliver(taken.Watcher, taken.Next, batch);
             }
 
             // If the step queued nothing for this stream, its client will not read, and so will not make further watchers ready.
@@ -201,34 +201,34 @@ internal sealed class CatchUp(WatchFeed feed)
     }
 
     /// <param name="next">The revision from which the history was read for the watcher.</param>
-    private void Deliver(Watcher watcher, long next, HistoryPart part)
+    private void Deliver(Watcher watcher, long next, CatchUpBatch batch)
     {
         OutputQueue queue = watcher.Stream.Queue;
-        if (part.Error is { } error)
+        if (batch.Error is { } error)
         {
             // The client reconnects and resumes at its last revision.
             watcher.State = WatcherState.Ended;
             watcher.Stream.Fail(error);
         }
-        else if (watcher.Next != next || part.IsUnread)
+        else if (watcher.Next != next || batch.IsUnread)
         {
             // Either the watcher was moved back during the read, because its queued events were dropped, or there was no memory
             // for the read. In both cases a later step reads for it again.
             Add(watcher);
         }
-        else if (next < part.First || (next == part.First && watcher.Stream.NeedsEveryDeletion) || watcher.StartsCompacted)
+        else if (next < batch.First || (next == batch.First && watcher.Stream.NeedsEveryDeletion) || watcher.StartsCompacted)
         {
             watcher.State = WatcherState.Ended;
-            queue.AddAnswer(new WatchOutput { WatchId = watcher.Id, Canceled = true, CompactRevision = part.Compacted });
+            queue.AddAnswer(new WatchOutput { WatchId = watcher.Id, Canceled = true, CompactRevision = batch.Compacted });
         }
-        else if (part.EventsOf(watcher) is { } events && !queue.TryAddEvents(watcher, part.Revision, events))
+        else if (batch.EventsOf(watcher) is { } events && !queue.TryAddEvents(watcher, batch.Revision, events))
         {
-            part.WasRefused |= queue.IsDrained;
+            batch.WasRefused |= queue.IsDrained;
             Add(watcher);
         }
         else
         {
-            watcher.Next = Math.Max(next, part.Through + 1);
+            watcher.Next = Math.Max(next, batch.Through + 1);
             feed.Sync(watcher);
         }
     }
@@ -243,7 +243,7 @@ internal sealed class CatchUp(WatchFeed feed)
         foreach (Watcher watcher in ++_steps % StepsPerLast == 0 ? _ready.Reverse() : _ready)
         {
             if (taken.Count == MaxWatchers
-                || (taken.Count > 0 && Math.Abs(watcher.Next - taken[0].Next) >= HistoryPart.MaxRevisions))
+                || (taken.Count > 0 && Math.Abs(watcher.Next - taken[0].Next) >= CatchUpBatch.MaxRevisions))
             {
                 break;
             }

@@ -6,6 +6,10 @@ namespace Quorate.Mvcc.Watching;
 /// Caches the <c>HistorySegment</c> objects that scans of the history have built, for later scans. A segment never misses a row,
 /// because rows never change and a compaction only removes some. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// After a restart, a whole fleet of clients resumes its watches, and most of the history concerns none of them. With segments,
+/// each caller looks up its ranges and fetches only its own rows.
+/// </remarks>
 /// <param name="limit">Returns the size in bytes from which it takes no more segments.</param>
 internal sealed class SegmentCache(Func<long> limit)
 {

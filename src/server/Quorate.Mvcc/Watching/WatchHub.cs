@@ -22,10 +22,11 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
-    /// <summary>
-    /// A route is busy if more than this many callers watch it and more than this many queued revisions change it.
-    /// </summary>
+    /// <summary>A route is busy if its callers and the queued revisions that change it both exceed this number.</summary>
     private const int BusyThreshold = 16;
+
+    /// <summary>Segments may take half of the memory for events. Each caller scans the history beyond them for itself.</summary>
+    private const int EventMemoryDivisor = 2;
 
     /// <summary>
     /// How often the cache of history segments is cleared. It serves clients that reconnect at about the same time. If they keep
@@ -33,9 +34,7 @@ public sealed class WatchHub
     /// </summary>
     private static readonly TimeSpan s_segmentLifetime = TimeSpan.FromSeconds(30);
 
-    /// <summary>
-    /// If a revision has waited this long in the queue, the hub is overloaded, and calls <c>DispatchAllQueued</c>.
-    /// </summary>
+    /// <summary>If a revision has been queued this long, the hub is overloaded, and calls <c>DispatchAllQueued</c>.</summary>
     private static readonly TimeSpan s_maxDelay = TimeSpan.FromSeconds(1);
 
     private readonly Keyspace _keyspace;
@@ -71,7 +70,7 @@ public sealed class WatchHub
         _keyspace = keyspace;
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
-        Segments = new SegmentCache(_maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / 2);
+        Segments = new SegmentCache(_maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / EventMemoryDivisor);
         keyspace.Heap.Register(HeapPart.Watchers, () => _watcherBytes);
         keyspace.Heap.Register(HeapPart.Events, () => _queue.Bytes + Segments.Bytes);
         History = new CompactedHistory(keyspace,

@@ -24,6 +24,13 @@ internal sealed class ResponseMemory : IDisposable
 
     private const int Piece = 32 * 1024;
 
+    /// <summary>
+    /// A response that could be relayed is buffered while at most this many quarters of the budget are then in use, so that the
+    /// read can be retried if its member fails. A reservation needs a quarter more space than its size, so the largest such
+    /// response is three fifths of the budget.
+    /// </summary>
+    private const int BufferingQuarters = 3;
+
     private static readonly AsyncLocal<ResponseMemory?> s_current = new();
 
     private readonly Reservation _reservation;
@@ -201,7 +208,7 @@ internal sealed class ResponseMemory : IDisposable
     /// relayed still have room.
     /// </summary>
     private bool TryReserveFree(long bytes) =>
-        Account.Budget.Used - WideWindow + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * 3
+        Account.Budget.Used - WideWindow + _reservation.Owner.SpaceFor(bytes) <= Account.Budget.Limit / 4 * BufferingQuarters
         && _reservation.TryAdd(bytes);
 
     /// <summary>

@@ -15,6 +15,10 @@ namespace Quorate.Proxy.Api;
 /// Forwards calls to the members, with the client's own authentication token and deadline. Their responses count in the memory
 /// budget.
 /// </summary>
+/// <remarks>
+/// Cancellations keep their normal priority, although a flood of them delays other calls. A late cancellation could release a
+/// lock that its client has requested again.
+/// </remarks>
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
 internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowPool? wide = null)
 {
@@ -128,7 +132,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
     /// <summary>
     /// Returns the account that a call is charged to. Unlike a member, the proxy cannot verify tokens, so it has no accounts for
-    /// users.
+    /// users. The budget is shared among certificates and connections instead.
     /// </summary>
     public Account AccountOf(ServerCallContext context) => (context as ClientCall)?.Account ?? accounts.Create();
 

@@ -12,11 +12,17 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 internal sealed class WideWindowPool(EtcdClient client, Account account)
 {
+    /// <summary>
+    /// The wide windows of lists and snapshots together get an eighth of the budget. One window of 4 MiB carries 80 MB/s at a
+    /// round trip of 50 ms.
+    /// </summary>
+    private const int ListBudgetDivisor = 8;
+
     private int _calls;
 
     public EtcdClient Client => client;
 
-    private long ListAllowance => account.Budget.Limit / 8;
+    private long ListAllowance => account.Budget.Limit / ListBudgetDivisor;
 
     /// <summary>Reserves a window until the result is disposed; null if the request needs none, or there is no room.</summary>
     public IDisposable? TryEnter(object? request) => TryReserve(AllowanceFor(request));

@@ -35,7 +35,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
     /// <param name="window">One of the <see cref="StreamWindows"/>.</param>
     public EtcdClient CreateClient(int window) => new(Options with
     {
-        WrapHandler = handler => new ResponseGate(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
+        WrapHandler = handler => new ResponseBudgetHandler(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
         Interceptors = [new LargeMessages()],
     });
 

@@ -10,6 +10,9 @@ namespace Quorate.Replication.Applying;
 /// Refuses requests that add data which a voter has no memory for. That must happen before they enter the log: all members would
 /// otherwise exit together while they apply them, and again at every start. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// A full member may still lack the memory to list many megabytes of user or role names. A backup then waits for room.
+/// </remarks>
 internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore auth)
 {
     /// <summary>The beginning of the names of the roles that store the limits of tenants.</summary>

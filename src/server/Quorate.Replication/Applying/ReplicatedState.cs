@@ -17,6 +17,12 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class ReplicatedState
 {
+    /// <summary>
+    /// Old states that slow readers hold may keep this many eighths of the space from <see cref="SpaceOf"/>. Writes have the rest
+    /// until those readers are ended.
+    /// </summary>
+    private const int OldStateEighths = 7;
+
     public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log, ulong id)
     {
         bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
@@ -30,7 +36,7 @@ internal sealed class ReplicatedState
         };
         Keyspace = new Keyspace(backend, Leases, heap);
         Keyspace.OldStates.Supervisor = options.Supervisor;
-        Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * 7;
+        Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * OldStateEighths;
         Keyspace.OldStates.MemoryLimit = () => heap.LimitOf(HeapPart.OldStates);
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));

@@ -16,7 +16,10 @@ namespace Quorate.Replication.Joining;
 /// </remarks>
 internal sealed class LearnerClaim(MemberOptions options)
 {
+    /// <summary>A learner that the cluster cannot reach for this long is withdrawn, so that other members can join.</summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(15);
+
+    /// <summary>The pause before the next attempt to join doubles with each withdrawal, up to this length.</summary>
     private static readonly TimeSpan s_longestPause = TimeSpan.FromMinutes(5);
 
     private readonly MarkerFile _file = options.Record.Claim;

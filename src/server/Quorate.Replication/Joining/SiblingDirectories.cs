@@ -83,7 +83,7 @@ internal sealed class SiblingDirectories(MemberOptions options)
         // Fence only directories in which a member has run, because a freshly restored one must stay usable. One that ran without
         // this feature has no mark, so two other signs count: the file that joining writes, and a complete lineage. A forced
         // recovery has a complete lineage before it has run. So it is fenced only at this directory's first start; if it appears
-        // later, it is newer than this directory.
+        // later, it is newer than this directory. A directory that only Go etcd has used has none of these, and is ignored.
         bool hasRun = mark is not null || record.Joined.Exists
             || (lineage.Read() is { IsComplete: true } known && (isFirstStart || known.Origin != LineageOrigin.Recovered));
         if (!hasRun || mark == ownMark || lineage.ReadFence() is not null)

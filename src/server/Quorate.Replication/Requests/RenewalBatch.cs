@@ -13,8 +13,8 @@ internal static class RenewalBatch
     public const int MaxLeases = 4096;
 
     /// <summary>
-    /// Sent instead of a TTL if the lease must be renewed by a request of its own. Its outcome may have to wait for a disk, which
-    /// must not delay the rest of the batch.
+    /// Sent instead of a TTL if the lease must be renewed by a request of its own, as when it is unknown, expired or
+    /// checkpointed. Its outcome may have to wait for a disk, which must not delay the rest of the batch.
     /// </summary>
     public const long Undecided = 0;
 

@@ -11,13 +11,15 @@ using Quorate.Protocol.Observing;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// Counts, for one report, the connections, streams, calls, watchers and leases that each caller currently has at this member.
+/// Counts, for one report, the connections, streams, calls, watchers and leases that each caller currently has at this member. A
+/// connection that several users share counts for the latest of them.
 /// </summary>
 /// <param name="reader">The user who may see only what it holds itself; null for all.</param>
 internal sealed class HeldResourceCounter(string? reader)
 {
     /// <summary>
-    /// A report lists at most this many running calls, and for each kind of resource this many of the callers that hold the most.
+    /// A report lists at most this many of the oldest running calls, and for each kind of resource this many of the callers that
+    /// hold the most.
     /// </summary>
     public const int MaxListed = 200;
 
@@ -47,7 +49,7 @@ internal sealed class HeldResourceCounter(string? reader)
                 continue;
             }
 
-            if (method.IsEndless)
+            if (method.IsLongLived)
             {
                 holder.Streams++;
             }

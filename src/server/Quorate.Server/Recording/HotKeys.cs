@@ -15,6 +15,10 @@ internal sealed class HotKeys
 
     private const int Sets = 64;
     private const int Ways = 4;
+
+    /// <summary>
+    /// A finished slice keeps only this many of its busiest keys, so a key's figures over several slices are lower bounds.
+    /// </summary>
     private const int MaxRows = 16;
 
     /// <summary>

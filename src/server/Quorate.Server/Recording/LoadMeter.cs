@@ -6,7 +6,10 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Counts a member's load by caller, prefix and key, in slices of five seconds. It is thread-safe.</summary>
+/// <summary>
+/// Counts a member's load by caller, prefix and key, in slices of five seconds. For prefixes and keys, each operation of a
+/// transaction counts as a call. It is thread-safe.
+/// </summary>
 internal sealed class LoadMeter(TimeProvider time)
 {
     /// <summary>

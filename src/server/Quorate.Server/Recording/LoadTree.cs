@@ -10,6 +10,10 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
 {
     public const int MaxPaths = 4096;
 
+    /// <summary>
+    /// The share of the load below which a full tree forgets a path. Evicting the smallest sum instead would keep dropping a new
+    /// path before it could catch up.
+    /// </summary>
     private const double Negligible = 1.0 / 512;
 
     private readonly Dictionary<byte[], Node> _nodes = new(Fingerprint.Comparer);

@@ -18,7 +18,10 @@ internal sealed class RecentCalls(TimeProvider time)
     private readonly Lock _lock = new();
     private readonly DateTimeOffset _started = time.GetUtcNow();
 
-    /// <summary>One ring for each kind, indexed in the order of the kinds' numbers.</summary>
+    /// <summary>
+    /// One ring for each kind, indexed in the order of the kinds' numbers. The sizes hold about 3,000 writes, 12,000 deletions,
+    /// and 1,500 each of administrative, failed and slow calls.
+    /// </summary>
     private readonly CallRing[] _rings =
     [
         new(Kind.Write, 7 * MiB / 8, collapses: true), new(Kind.Delete, 7 * MiB / 2), new(Kind.Admin, MiB / 2),
@@ -27,7 +30,7 @@ internal sealed class RecentCalls(TimeProvider time)
 
     /// <summary>
     /// A separate ring for deletions by the end of a lease. Under Kubernetes, expiring events would otherwise soon displace all
-    /// other deletions.
+    /// other deletions. It holds about 6,000 ended leases.
     /// </summary>
     private readonly CallRing _leaseEnds = new(Kind.Delete, 7 * MiB / 4);
 

@@ -53,7 +53,7 @@ public sealed unsafe partial class BoltDatabase
     /// Starts a new round of checks: each page is read and compared with its checksum again when it is next used. This finds
     /// damage that happened after the last check.
     /// </summary>
-    public void Recheck() => _seals.Recheck();
+    public void Recheck() => _checksums.Recheck();
 
     /// <summary>
     /// Checks that the file was not truncated below the pages in use. This is cheap enough to do once a second.
@@ -105,7 +105,7 @@ public sealed unsafe partial class BoltDatabase
                     used[(int)page] = true;
                 }
 
-                isSealed &= !_seals.IsUnsealed(id);
+                isSealed &= !_checksums.IsUnsealed(id);
             }, leaves);
         }
 
@@ -114,6 +114,6 @@ public sealed unsafe partial class BoltDatabase
         // The meta page of the next commit says that no list is stored. The pages of an old stored list count as free now,
         // because the tree does not reach them.
         _meta = _meta with { FreeList = BoltMeta.NoFreeList, IsSealed = isSealed, FreeCount = _free.Count };
-        _seals.AreComplete = isSealed;
+        _checksums.AreComplete = isSealed;
     }
 }

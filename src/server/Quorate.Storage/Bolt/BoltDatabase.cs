@@ -26,7 +26,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly Lock _readersLock = new();
     private readonly SortedDictionary<ulong, (int Count, ulong HighWater)> _readers = [];
     private readonly FreePages _free = new();
-    private readonly PageChecksums _seals = new();
+    private readonly PageChecksums _checksums = new();
 
     /// <summary>
     /// Mappings that the file has outgrown, oldest first, each with the first transaction that does not use it.
@@ -52,7 +52,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _meta = BoltFile.ReadMeta(file);
         Pending = new PendingPages(_meta.Transaction, OpenStates);
         PageSize = _meta.PageSize;
-        Reader = new PageReader(file, PageSize, _seals, options);
+        Reader = new PageReader(file, PageSize, _checksums, options);
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -62,8 +62,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         _sizeAtOpening = needed;
-        _seals.AreComplete = _meta.IsSealed;
-        _seals.Grow(_fileLength / PageSize);
+        _checksums.AreComplete = _meta.IsSealed;
+        _checksums.Grow(_fileLength / PageSize);
         _mapping = Map(needed, options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));
     }
 
@@ -160,7 +160,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     internal ulong FreeCount => _free.Count + _unfoundCount;
 
-    internal PageChecksums Seals => _seals;
+    internal PageChecksums Checksums => _checksums;
 
     internal PageReader Reader { get; }
 
@@ -380,7 +380,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
             long length = offset + pages.Length + GrowthStep;
             _file.SetLength(length);
             _fileLength = length;
-            _seals.Grow(length / PageSize);
+            _checksums.Grow(length / PageSize);
         }
 
         _file.Write(offset, pages);
@@ -390,7 +390,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
 
         Pending.MarkWritten(_meta.Transaction + 1, (int)first, pages.Length / PageSize);
-        _seals.Forget(first, pages.Length / PageSize);
+        _checksums.Forget(first, pages.Length / PageSize);
     }
 
     /// <summary>

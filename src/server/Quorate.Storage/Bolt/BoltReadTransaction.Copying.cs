@@ -130,7 +130,7 @@ public sealed unsafe partial class BoltReadTransaction
                 // Either the page is damaged or it continues after this run. Read it as a whole to find out.
                 _database.Reader.CheckPage(page, _meta.HighWater);
             }
-            else if (_database.Seals.Check(rest[..(int)(pages * (ulong)pageSize)], page) is { } fault)
+            else if (_database.Checksums.Check(rest[..(int)(pages * (ulong)pageSize)], page) is { } fault)
             {
                 throw _database.Damaged(page, fault);
             }

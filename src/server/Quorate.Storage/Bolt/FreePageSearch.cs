@@ -129,7 +129,7 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
         }
 
         Mark(page.Id, page.Pages);
-        IsSealed &= !database.Seals.IsUnsealed(page.Id);
+        IsSealed &= !database.Checksums.IsUnsealed(page.Id);
     }
 
     private void Mark(ulong start, ulong pages)

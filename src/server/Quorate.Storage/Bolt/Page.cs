@@ -66,7 +66,7 @@ internal readonly unsafe struct Page
             throw database.Damaged(id, $"page {id} is out of bounds, the high-water mark is {highWater}");
         }
 
-        if (!database.Seals.IsChecked(id))
+        if (!database.Checksums.IsChecked(id))
         {
             database.Reader.CheckPage(id, highWater);
         }

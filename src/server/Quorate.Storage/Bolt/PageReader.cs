@@ -10,7 +10,7 @@ namespace Quorate.Storage.Bolt;
 /// truncated, reading the file returns an error that names the place, but touching the mapping raises SIGBUS, which ends the
 /// process. Managed code cannot handle that signal, because it may have interrupted other managed code.
 /// </summary>
-internal sealed class PageReader(IFile file, int pageSize, PageChecksums seals, BoltOptions options)
+internal sealed class PageReader(IFile file, int pageSize, PageChecksums checksums, BoltOptions options)
 {
     /// <summary>The number of bytes per read in a check of the whole file. They fit into the processor's cache.</summary>
     private const int BytesPerRead = 256 * 1024;
@@ -52,7 +52,7 @@ internal sealed class PageReader(IFile file, int pageSize, PageChecksums seals, 
             ReadPages(id, node.AsSpan(0, length));
         }
 
-        return seals.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
+        return checksums.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
     }
 
     /// <summary>
@@ -91,13 +91,13 @@ internal sealed class PageReader(IFile file, int pageSize, PageChecksums seals, 
                 }
 
                 ulong id = start + (ulong)at;
-                if (!isPage || pages > count - at || seals.Check(page[..(int)(pages * pageSize)], id) is not null)
+                if (!isPage || pages > count - at || checksums.Check(page[..(int)(pages * pageSize)], id) is not null)
                 {
                     at++;
                     continue;
                 }
 
-                if (BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) == (ushort)PageKind.Leaf && !seals.IsUnsealed(id)
+                if (BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) == (ushort)PageKind.Leaf && !checksums.IsUnsealed(id)
                     && pages <= byte.MaxValue)
                 {
                     leaves[id] = (byte)pages;

@@ -8,7 +8,8 @@ internal static class WalSpace
 {
     /// <summary>
     /// At a start, deletes the segments whose entries are all in the database. Applying the other entries may need that space,
-    /// and the next regular snapshot would come only afterwards.
+    /// and the next regular snapshot would come only afterwards. A member that waited for space could not apply the compaction
+    /// that would free it.
     /// </summary>
     /// <param name="stored">Describes the durable state of the database.</param>
     /// <param name="state">The hard state, whose commit index includes that state.</param>

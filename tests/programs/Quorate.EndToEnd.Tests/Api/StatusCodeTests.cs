@@ -133,7 +133,8 @@ public sealed class StatusCodeTests
     private static async Task<Answers> OpenStreamsAsync(RightsSide side, Grpc.Core.Metadata headers)
     {
         Answers streams = [];
-        foreach ((string method, IMessage request, _) in RightsTable.Rows.Where(row => RpcMethod.All[$"/{row.Method}"].IsLasting))
+        foreach ((string method, IMessage request, _) in
+            RightsTable.Rows.Where(row => RpcMethod.All[$"/{row.Method}"].IsLongLivedStream))
         {
             var opened = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             streams.Add(($"open {method}", side.CallAsync(headers, method, request, () => opened.TrySetResult())));

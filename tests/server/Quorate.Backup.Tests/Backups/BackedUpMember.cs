@@ -178,7 +178,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     {
         long since = Clock.GetUtcNow().ToUnixTimeMilliseconds() + 1;
         await UntilAsync(() => Catalog.Histories is [.., { Bases.Count: > 0 } history] && history.ReadEnd().Position is var end
-            && IsRecent(end.CompleteUntil) && IsRecent(end.AdministrationRead?.Time ?? 0) && end.Base.Length > 0
+            && IsRecent(end.CompleteUntil) && IsRecent(end.AuthAndMembersRead?.Time ?? 0) && end.Base.Length > 0
             && HasCopiedAccounts(history, end));
         return DateTimeOffset.FromUnixTimeMilliseconds(Clock.GetUtcNow().ToUnixTimeMilliseconds() + 1);
 
@@ -187,10 +187,10 @@ internal sealed class BackedUpMember : IAsyncDisposable
 
     private bool HasCopiedAccounts(BackupSeries history, Position end)
     {
-        Administration read = history.Segments.Reverse()
-            .Select(segment => history.TryRead(segment.Name, record => record.Administration is not null, needsAccounts: true))
-            .First(record => record is not null)!.Administration;
-        bool hasCopied = AdministrationText.AccountsDigest(read) == end.AccountsDigest;
+        AuthAndMembers read = history.Segments.Reverse()
+            .Select(segment => history.TryRead(segment.Name, record => record.AuthAndMembers is not null, needsAccounts: true))
+            .First(record => record is not null)!.AuthAndMembers;
+        bool hasCopied = AuthAndMembersText.AccountsDigest(read) == end.AccountsDigest;
 
         // After users or roles have changed, the backup waits a while before it takes a new snapshot. Skip that wait.
         Clock.Pass(hasCopied ? TimeSpan.Zero : TimeSpan.FromMinutes(1));

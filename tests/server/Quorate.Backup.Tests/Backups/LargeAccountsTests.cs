@@ -8,7 +8,7 @@ namespace Quorate.Backup.Tests.Backups;
 /// <summary>Users and roles pass through a running backup without being in its memory.</summary>
 public sealed class LargeAccountsTests
 {
-    private readonly Administration _description = new() { Lines = { Enumerable.Repeat(new string('n', 100), 20_000) } };
+    private readonly AuthAndMembers _description = new() { Lines = { Enumerable.Repeat(new string('n', 100), 20_000) } };
 
     [Fact]
     public void Rows_that_are_copied_from_a_stream_become_a_part_of_their_record()
@@ -38,11 +38,11 @@ public sealed class LargeAccountsTests
         Assert.Equal((With(new()), whole.Length), (Record.Parser.ParseFrom(outline), (int)file.Position));
         Assert.Null(RecordOutline.Read(cut, whole.Length));
 
-        Record With(Administration lines) => new BackupTime(1L << 40, 7).Mark(kind switch
+        Record With(AuthAndMembers lines) => new BackupTime(1L << 40, 7).Mark(kind switch
         {
-            "reading" => new Record { Administration = lines },
+            "reading" => new Record { AuthAndMembers = lines },
             "copy" => new Record { Accounts = new() { Description = lines } },
-            _ => new Record { Base = new() { Revision = 3, Administration = lines, Size = 300, Saved = 9 } },
+            _ => new Record { Base = new() { Revision = 3, AuthAndMembers = lines, Size = 300, Saved = 9 } },
         });
     }
 }

@@ -21,7 +21,11 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     private const double MinIntervalSeconds = 0.02;
     private const double MaxIntervalSeconds = 24 * 60 * 60;
 
-    /// <summary>Hashes are one interval apart for each such time that the last one took: 0.4 % of the default.</summary>
+    /// <summary>
+    /// Hashes are one interval apart for each such time that the last one took, so they take 0.4 % of the time with the default
+    /// interval. A hash pauses a Go member's writes for about 0.15 s per 100 MB, which gives one hash every 40 s at 100 MB, and
+    /// one every 13 minutes at 2 GB.
+    /// </summary>
     private static readonly TimeSpan s_hashTimePerInterval = TimeSpan.FromMilliseconds(40);
 
     private readonly TimeProvider _time = local.Options.Time;

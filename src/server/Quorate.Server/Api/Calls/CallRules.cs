@@ -42,7 +42,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
     /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
     public async Task<IMessage> RunAsync(IUnaryHandler handler, IMessage request, ServerCallContext call)
     {
-        using LongLivedCall? endless = LongLivedCall.Begin(_method, services, call);
+        using LongLivedCall? longLived = LongLivedCall.Begin(_method, services, call);
         try
         {
             await AdmitAsync(request, call).ConfigureAwait(false);
@@ -64,7 +64,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
         }
         catch (Exception error)
         {
-            throw ErrorTranslation.Translate(_method, endless?.Explain(error) ?? error, call);
+            throw ErrorTranslation.Translate(_method, longLived?.Explain(error) ?? error, call);
         }
     }
 
@@ -83,7 +83,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
 
     private async Task<Task> OutcomeAsync(Func<Task> handler, ServerCallContext call)
     {
-        using LongLivedCall? endless = LongLivedCall.Begin(_method, services, call);
+        using LongLivedCall? longLived = LongLivedCall.Begin(_method, services, call);
         Exception? error;
         try
         {
@@ -97,7 +97,7 @@ internal sealed class CallRules(string fullName, ServiceContext services)
             error = refusal;
         }
 
-        error = endless?.Explain(error) ?? error;
+        error = longLived?.Explain(error) ?? error;
         return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
     }
 

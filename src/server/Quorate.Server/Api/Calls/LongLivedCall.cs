@@ -40,7 +40,7 @@ internal sealed class LongLivedCall : IDisposable
         _stopping = followsConnection ? call.Stopping : services.Stopping;
 
         // Only streams end when the leader is lost. As in etcd, a call that waits for a lock keeps its place in the queue.
-        _leader = method.IsLasting && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
+        _leader = method.IsLongLivedStream && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
         _ended = CancellationTokenSource.CreateLinkedTokenSource(
             call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost);
         call.TokenOverride = _ended.Token;
@@ -49,7 +49,7 @@ internal sealed class LongLivedCall : IDisposable
 
     /// <summary>Returns null for a method whose calls end by themselves.</summary>
     public static LongLivedCall? Begin(RpcMethod method, ServiceContext services, ServerCallContext call) =>
-        method.IsEndless && call is ClientCall client ? new LongLivedCall(method, services, client) : null;
+        method.IsLongLived && call is ClientCall client ? new LongLivedCall(method, services, client) : null;
 
     /// <summary>Returns why the member has ended the call; null if it has not.</summary>
     /// <param name="error">What the handler has thrown, if anything.</param>
@@ -77,5 +77,5 @@ internal sealed class LongLivedCall : IDisposable
     /// Updates the number of endless calls that a stopping server waits for. gRPC calls are left out here, because
     /// <c>MemberCallObserver</c> counts them until their status has been sent.
     /// </summary>
-    private void Count(int change) => _services.CountEndless(_call is GrpcCall ? 0 : change);
+    private void Count(int change) => _services.CountLongLived(_call is GrpcCall ? 0 : change);
 }

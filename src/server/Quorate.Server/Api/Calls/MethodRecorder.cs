@@ -25,14 +25,14 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
 
     /// <summary>Whether the load is counted message by message, because a call may last for days.</summary>
-    private readonly bool _isLasting = RpcMethod.All[method.FullName].IsLasting;
+    private readonly bool _isLongLivedStream = RpcMethod.All[method.FullName].IsLongLivedStream;
 
     private readonly bool _waitsForOthers = RpcMethod.All[method.FullName].WaitsForOthers;
 
     public bool IsUnary => _metrics.IsUnary;
 
     /// <summary>Whether calls last until the client or another call ends them.</summary>
-    public bool IsEndless => _isLasting || _waitsForOthers;
+    public bool IsLongLived => _isLongLivedStream || _waitsForOthers;
 
     /// <param name="version">The API version that the client has sent; null if it has sent none.</param>
     public void Started(string? version)
@@ -47,7 +47,7 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
         _metrics.Received.Add();
         all.ClientReceivedBytes.Add(size);
         call.RequestBytes += size;
-        if (_isLasting)
+        if (_isLongLivedStream)
         {
             context.Calls.Load.Add(call.Caller, _name, new LoadSum(Calls: 1, RequestBytes: size));
         }
@@ -59,7 +59,7 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
         _metrics.Sent.Add();
         all.ClientSentBytes.Add(size);
         call.ResponseBytes += size;
-        if (_isLasting && !_isWatch)
+        if (_isLongLivedStream && !_isWatch)
         {
             context.Calls.Load.Add(call.Caller, _name, new LoadSum(ResponseBytes: size));
         }
@@ -69,7 +69,7 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     {
         FinishedCall record = RecordOf(call, status);
         context.Calls.Keep(record, call.Result);
-        if (!_isLasting)
+        if (!_isLongLivedStream)
         {
             context.Calls.Load.Add(record, _waitsForOthers ? TimeSpan.Zero : record.Duration);
         }
@@ -107,7 +107,7 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
                 : AccessFinder.Of(call.Proposal ?? call.Request, call.Result);
         CallKinds intent = _classifier.IntentOf(call.Request, keys);
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
-            | (duration > context.Options.SlowCall && !IsEndless ? CallKinds.Slow : CallKinds.None);
+            | (duration > context.Options.SlowCall && !IsLongLived ? CallKinds.Slow : CallKinds.None);
 
         // A transaction that went through the Raft log, but whose comparisons chose a branch that writes nothing.
         bool isIdleTxn = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };

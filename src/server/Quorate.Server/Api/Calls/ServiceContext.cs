@@ -335,7 +335,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     internal void NoteStopping() => _stopping.Cancel();
 
-    internal void CountEndless(int change) => Interlocked.Add(ref _endlessCalls, change);
+    internal void CountLongLived(int change) => Interlocked.Add(ref _endlessCalls, change);
 
     /// <summary>
     /// Returns the cancellation token to pass to the member; none for a <see cref="ClientCall"/>. The member polls such a call

@@ -56,21 +56,21 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         BeginAnswer(http, call);
         using var writer = new Utf8JsonWriter(http.Response.BodyWriter, JsonOptions);
         var json = new LazyJson(writer, response);
-        using var client = new SlowClient(call.CancellationToken);
-        response.Read.Failed += client.End;
+        using var abortable = new AbortableResponse(call.CancellationToken);
+        response.Read.Failed += abortable.End;
         try
         {
             while (json.WritePiece())
             {
                 response.Prolong();
-                await call.FlushAsync(client.Token);
+                await call.FlushAsync(abortable.Token);
                 call.Work?.Progress();
                 await response.Job.TurnAsync();
-                client.Token.ThrowIfCancellationRequested();
+                abortable.Token.ThrowIfCancellationRequested();
             }
 
             response.Dispose();
-            await call.FlushAsync(client.Token);
+            await call.FlushAsync(abortable.Token);
         }
         catch
         {

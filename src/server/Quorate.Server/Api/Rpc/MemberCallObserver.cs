@@ -16,15 +16,15 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
 
     public override int MaxReceiveBytes => context.MaxReceiveBytes;
 
-    public override bool IsEndless => _recorder.IsEndless;
+    public override bool IsLongLived => _recorder.IsLongLived;
 
     public override Status Started(GrpcCall call)
     {
         string? version = call.MetadataOf(ClientVersion.Header);
         _recorder.Started(version);
-        if (IsEndless)
+        if (IsLongLived)
         {
-            context.CountEndless(1);
+            context.CountLongLived(1);
         }
 
         return ClientVersion.IsValid(version) ? Status.DefaultSuccess
@@ -42,7 +42,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
     public override void Ended(GrpcCall call, Status status)
     {
         _recorder.Ended(call, status, call.Span);
-        if (IsEndless)
+        if (IsLongLived)
         {
             call.Account.Supervisor.Observe("call", CountEndWhenSentAsync(call));
         }
@@ -63,6 +63,6 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
             await Task.WhenAny(sent, Task.Delay(s_sendTimeout)).ConfigureAwait(false);
         }
 
-        context.CountEndless(-1);
+        context.CountLongLived(-1);
     }
 }

@@ -44,7 +44,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>Validates a range, a put, a deletion or a transaction, and starts its proposal or its read barrier.</summary>
-    public PendingAnswer Begin(object request, ServerCallContext context) => request switch
+    public PendingKvRequest Begin(object request, ServerCallContext context) => request switch
     {
         RangeRequest range => BeginRange(range, context),
         PutRequest put => BeginPut(put, context),
@@ -53,7 +53,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     };
 
     /// <summary>Returns a message, or a planned <see cref="LazyResponse"/>, which the caller must dispose.</summary>
-    public ValueTask<object> FinishAsync(in PendingAnswer pending) => pending.Request switch
+    public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Request switch
     {
         InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(
             services.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
@@ -73,20 +73,20 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return response;
     }
 
-    private PendingAnswer BeginPut(PutRequest request, ServerCallContext context)
+    private PendingKvRequest BeginPut(PutRequest request, ServerCallContext context)
     {
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingAnswer BeginDelete(DeleteRangeRequest request, ServerCallContext context)
+    private PendingKvRequest BeginDelete(DeleteRangeRequest request, ServerCallContext context)
     {
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { DeleteRange = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingAnswer BeginTxn(TxnRequest request, ServerCallContext context)
+    private PendingKvRequest BeginTxn(TxnRequest request, ServerCallContext context)
     {
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request, services.Options.MaxTxnOperations);
@@ -95,16 +95,16 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             : Propose(new InternalRaftRequest { Txn = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingAnswer BeginRange(RangeRequest request, ServerCallContext context)
+    private PendingKvRequest BeginRange(RangeRequest request, ServerCallContext context)
     {
         RequestValidation.Check(request);
         return AskReadIndex(request, request.Serializable, context);
     }
 
-    private PendingAnswer AskReadIndex(object request, bool isSerializable, ServerCallContext context) =>
+    private PendingKvRequest AskReadIndex(object request, bool isSerializable, ServerCallContext context) =>
         new(this, request, context, Stopwatch.GetTimestamp(), isSerializable ? default : services.BeginReadBarrier(context));
 
-    private PendingAnswer Propose(InternalRaftRequest proposal, ServerCallContext context)
+    private PendingKvRequest Propose(InternalRaftRequest proposal, ServerCallContext context)
     {
         ValueTask<AuthInfo?> identifying = services.CallerAsync(context);
         if (!identifying.IsCompleted)
@@ -125,7 +125,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     /// <summary>Checks the caller's permissions and plans the response to a range.</summary>
-    private async ValueTask<object> ReadAsync(RangeRequest request, PendingAnswer pending)
+    private async ValueTask<object> ReadAsync(RangeRequest request, PendingKvRequest pending)
     {
         long start = pending.Start, readStart = 0;
         try
@@ -154,7 +154,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// Identifies the caller of a read, after its read barrier has completed. If the caller were identified before, any change of
     /// users or roles during the wait would make its auth revision outdated, and the read fail.
     /// </summary>
-    private ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, in PendingAnswer pending)
+    private ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, in PendingKvRequest pending)
     {
         services.EndReadBarrier(pending.Consensus);
 
@@ -163,7 +163,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
     }
 
-    private async ValueTask<object> FinishFailedWriteAsync(InternalRaftRequest proposal, PendingAnswer pending)
+    private async ValueTask<object> FinishFailedWriteAsync(InternalRaftRequest proposal, PendingKvRequest pending)
     {
         object response = await services
             .FinishProposalAsync(proposal, pending.Caller, pending.Start, pending.Consensus, pending.Context)
@@ -185,7 +185,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     private async ValueTask<object> PlanAsync(LazyResponse response, ServerCallContext context) =>
         await services.PlanAsync(response, context).ConfigureAwait(false);
 
-    private async ValueTask<object> ReadTxnAsync(TxnRequest request, PendingAnswer pending)
+    private async ValueTask<object> ReadTxnAsync(TxnRequest request, PendingKvRequest pending)
     {
         long start = pending.Start, readStart;
         LazyResponse response;

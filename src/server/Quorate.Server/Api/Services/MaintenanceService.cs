@@ -163,8 +163,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
     {
         long start = Stopwatch.GetTimestamp();
         using HeldDatabase database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
-        using var client = new SlowClient(context.CancellationToken);
-        database.Failed += client.End;
+        using var abortable = new AbortableResponse(context.CancellationToken);
+        database.Failed += abortable.End;
         string version = services.Member.Options.CompatVersion >= new Version(3, 6) ? StorageVersion.Of(services.Member) : "";
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         ulong remaining = (ulong)database.Size;
@@ -189,13 +189,13 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                 Blob = UnsafeByteOperations.UnsafeWrap(blob),
                 Version = version
             };
-            Task sending = responseStream.WriteAsync(part, client.Token);
+            Task sending = responseStream.WriteAsync(part, abortable.Token);
             using BackgroundPace.Wait wait = pace.BeginWait();
-            await client.SendAsync(sending).ConfigureAwait(false);
+            await abortable.SendAsync(sending).ConfigureAwait(false);
         }
 
         var last = new SnapshotResponse { Blob = ByteString.CopyFrom(hash.GetHashAndReset()), Version = version };
-        await client.SendAsync(responseStream.WriteAsync(last, client.Token)).ConfigureAwait(false);
+        await abortable.SendAsync(responseStream.WriteAsync(last, abortable.Token)).ConfigureAwait(false);
         services.Member.Options.Metrics.BackendSnapshot.ObserveSince(start);
         services.Log(LogLevel.Info, "successfully sent database snapshot to client",
             [.. what, ("took", Stopwatch.GetElapsedTime(start))]);

@@ -7,33 +7,33 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Backup.Tests.Backups;
 
 /// <summary>Tests the text that describes how users and roles differ between two points in a backup.</summary>
-public sealed class AdministrationTextTests
+public sealed class AuthAndMembersTextTests
 {
     /// <summary>Also checks that special characters in names and keys are escaped.</summary>
     [Fact]
-    public void AdministrationText_Compare_returns_one_line_for_each_changed_user_or_role()
+    public void AuthAndMembersText_Compare_returns_one_line_for_each_changed_user_or_role()
     {
         var all = new Permission { Key = ByteString.CopyFromUtf8("a\n"), RangeEnd = ByteString.CopyFrom(0) };
-        var before = new Administration { AuthRevision = 5 };
+        var before = new AuthAndMembers { AuthRevision = 5 };
         before.Lines.AddRange([
-            AdministrationText.Describe(new Member { ID = 0xab, Name = "m1", PeerURLs = { "http://10.0.0.1:2380" } }),
-            AdministrationText.DescribeUser("bob", ["app"]), AdministrationText.DescribeRole("app", [])]);
-        var after = new Administration { AuthRevision = 9 };
-        after.Lines.AddRange([AdministrationText.DescribeUser("bob", []), AdministrationText.DescribeUser("eve: \t\"", ["app"]),
-            AdministrationText.DescribeRole("app", [all])]);
+            AuthAndMembersText.Describe(new Member { ID = 0xab, Name = "m1", PeerURLs = { "http://10.0.0.1:2380" } }),
+            AuthAndMembersText.DescribeUser("bob", ["app"]), AuthAndMembersText.DescribeRole("app", [])]);
+        var after = new AuthAndMembers { AuthRevision = 9 };
+        after.Lines.AddRange([AuthAndMembersText.DescribeUser("bob", []), AuthAndMembersText.DescribeUser("eve: \t\"", ["app"]),
+            AuthAndMembersText.DescribeRole("app", [all])]);
         Assert.Equal(
         [
             "user \"eve: \\t\\\"\" was added (roles: \"app\")",
             "user \"bob\" was changed from (roles: \"app\") to (no role)",
             "role \"app\" was changed from (no permission) to (permissions: read from \"a\\n\")",
             "a user may also have got a new password, which does not show",
-        ], AdministrationText.Compare(before, after));
+        ], AuthAndMembersText.Compare(before, after));
 
         // A password change is visible only as a higher auth revision.
         Assert.Contains("new password",
-            Assert.Single(AdministrationText.Compare(before, new Administration(before) { AuthRevision = 6 })),
+            Assert.Single(AuthAndMembersText.Compare(before, new AuthAndMembers(before) { AuthRevision = 6 })),
             StringComparison.Ordinal);
-        Assert.Empty(AdministrationText.Compare(before, before));
+        Assert.Empty(AuthAndMembersText.Compare(before, before));
     }
 
     [Theory]
@@ -43,10 +43,10 @@ public sealed class AdministrationTextTests
     public void Long_names_are_abbreviated_and_still_differ(string letter)
     {
         string name = string.Concat(Enumerable.Repeat(letter, 30_000));
-        string line = AdministrationText.DescribeUser(name + 1, [name]);
+        string line = AuthAndMembersText.DescribeUser(name + 1, [name]);
 
         Assert.InRange(line.Length, 100, 200);
-        Assert.NotEqual(line, AdministrationText.DescribeUser(name + 2, [name]));
+        Assert.NotEqual(line, AuthAndMembersText.DescribeUser(name + 2, [name]));
         Assert.Equal(line, ByteString.CopyFromUtf8(line).ToStringUtf8());
     }
 }

@@ -12,7 +12,7 @@ namespace Quorate.Backup.Archive;
 /// Describes users, roles and members as lines of text. Each line has the name of the object, a tab, and its properties. A watch
 /// does not report changes of these objects, so a backup reads them at intervals and compares the lines.
 /// </summary>
-internal static class AdministrationText
+internal static class AuthAndMembersText
 {
     private const string Members = "member ";
     private const string Users = "user ";
@@ -37,19 +37,19 @@ internal static class AdministrationText
 
     public static bool IsMember(string line) => line.StartsWith(Members, StringComparison.Ordinal);
 
-    public static ByteString Digest(Administration state) => Digest(state, state.Lines);
+    public static ByteString Digest(AuthAndMembers state) => Digest(state, state.Lines);
 
     /// <summary>The digest of users and roles alone.</summary>
-    public static ByteString AccountsDigest(Administration state) => Digest(state, state.Lines.Where(line => !IsMember(line)));
+    public static ByteString AccountsDigest(AuthAndMembers state) => Digest(state, state.Lines.Where(line => !IsMember(line)));
 
     /// <summary>
     /// Whether passwords may have changed unnoticed: the cluster has users, but reports no auth revision, as in etcd 3.4.
     /// </summary>
-    public static bool HidesPasswordChanges(Administration state) =>
+    public static bool HidesPasswordChanges(AuthAndMembers state) =>
         state.AuthRevision == 0 && state.Lines.Any(line => line.StartsWith(Users, StringComparison.Ordinal));
 
     /// <summary>What was changed in users and roles from one state to a later one, a line for each.</summary>
-    public static IReadOnlyList<string> Compare(Administration before, Administration after)
+    public static IReadOnlyList<string> Compare(AuthAndMembers before, AuthAndMembers after)
     {
         Dictionary<string, string> old = Parse(before), present = Parse(after);
         List<string> changes =
@@ -69,7 +69,7 @@ internal static class AdministrationText
         return changes;
     }
 
-    private static ByteString Digest(Administration state, IEnumerable<string> lines)
+    private static ByteString Digest(AuthAndMembers state, IEnumerable<string> lines)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         hash.AppendData(Encoding.UTF8.GetBytes($"{state.AuthRevision}"));
@@ -116,6 +116,6 @@ internal static class AdministrationText
         return $"{permission.PermType.ToString().ToLowerInvariant()} {range}";
     }
 
-    private static Dictionary<string, string> Parse(Administration state) => state.Lines.Where(line => !IsMember(line))
+    private static Dictionary<string, string> Parse(AuthAndMembers state) => state.Lines.Where(line => !IsMember(line))
         .Select(line => line.Split(Separator, 2)).ToDictionary(parts => parts[0], parts => parts[^1]);
 }

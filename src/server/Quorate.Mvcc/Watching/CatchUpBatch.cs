@@ -10,11 +10,11 @@ namespace Quorate.Mvcc.Watching;
 /// read.
 /// </summary>
 /// <remarks>
-/// A part contains only whole revisions: if a revision does not fit, all its events are removed again. A watcher's position is a
+/// A batch contains only whole revisions: if a revision does not fit, all its events are removed again. A watcher's position is a
 /// main revision, and so is the point at which a client resumes a watch. Neither can express half a revision, so the other half
 /// would be lost or the first half repeated.
 /// </remarks>
-internal sealed class HistoryPart : IDisposable
+internal sealed class CatchUpBatch : IDisposable
 {
     public const int MaxRevisions = 1000;
 
@@ -38,7 +38,7 @@ internal sealed class HistoryPart : IDisposable
 
     /// <summary>The caller must hold the lock of the watchers' feed.</summary>
     /// <param name="maxBytes">The limit in bytes for what is sent. An event counts once for each watcher.</param>
-    public HistoryPart(List<Watcher> watchers, long maxBytes)
+    public CatchUpBatch(List<Watcher> watchers, long maxBytes)
     {
         _maxBytes = maxBytes;
         foreach (Watcher watcher in watchers)
@@ -87,7 +87,7 @@ internal sealed class HistoryPart : IDisposable
     /// <summary>Whether the memory budget had no room for the events of some watcher.</summary>
     public bool WasRefused { get; set; }
 
-    /// <summary>Whether the memory budget had no room to read the first revision. The part then has no events.</summary>
+    /// <summary>Whether the memory budget had no room to read the first revision. The batch then has no events.</summary>
     public bool IsUnread => Shortfall is not null;
 
     /// <summary>
@@ -104,7 +104,7 @@ internal sealed class HistoryPart : IDisposable
     }
 
     /// <summary>
-    /// Gives up this part's share in the reservation. The memory stays charged for as long as an output queue holds the events.
+    /// Gives up this batch's share in the reservation. The memory stays charged for as long as an output queue holds the events.
     /// </summary>
     public void Dispose()
     {
@@ -113,7 +113,7 @@ internal sealed class HistoryPart : IDisposable
     }
 
     /// <param name="shortfall">
-    /// The <c>Shortfall</c> of the previous part. If this part starts at the same revision, its size is then known, and it need
+    /// The <c>Shortfall</c> of the previous batch. If this batch starts at the same revision, its size is then known, and it need
     /// not be measured again at each retry.
     /// </param>
     public void Read(WatchHub hub, Account account, (long From, long Bytes)? shortfall)

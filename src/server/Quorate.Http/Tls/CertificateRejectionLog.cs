@@ -8,7 +8,7 @@ namespace Quorate.Http.Tls;
 /// Logs the reason when this member and a peer that it connects to refuse each other's certificates: at once, and then every 30
 /// seconds as long as it continues.
 /// </summary>
-internal sealed class RefusedServers(EtcdLog log)
+internal sealed class CertificateRejectionLog(EtcdLog log)
 {
     private const long RepeatMilliseconds = 30_000;
 

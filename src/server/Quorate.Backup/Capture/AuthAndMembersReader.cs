@@ -6,13 +6,13 @@ using Quorate.Protocol;
 namespace Quorate.Backup.Capture;
 
 /// <summary>Asks a member for users, roles and members.</summary>
-internal static class AdministrationReader
+internal static class AuthAndMembersReader
 {
     /// <param name="known">
     /// The result of the previous reading, or null. Users and roles are taken from it if the auth revision has not changed.
     /// </param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
-    public static async Task<Administration> ReadAsync(SourceMember source, Administration? known, BackupClock clock,
+    public static async Task<AuthAndMembers> ReadAsync(SourceMember source, AuthAndMembers? known, BackupClock clock,
         CancellationToken cancellation)
     {
         BackupTime asked = clock.Now;
@@ -21,20 +21,20 @@ internal static class AdministrationReader
             new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), cancellation)
             .ConfigureAwait(false);
         (bool? isEnabled, ulong revision) = await ReadStatusAsync(source, cancellation).ConfigureAwait(false);
-        var read = new Administration { AuthRevision = revision, Read = asked.At(head.Revision) };
-        read.Lines.AddRange(members.Members.OrderBy(member => member.ID).Select(AdministrationText.Describe));
+        var read = new AuthAndMembers { AuthRevision = revision, Read = asked.At(head.Revision) };
+        read.Lines.AddRange(members.Members.OrderBy(member => member.ID).Select(AuthAndMembersText.Describe));
 
         // Reuse the known users and roles if the auth revision is the same. Compare the on/off state too, because turning
         // authentication on does not change that revision.
-        if (isEnabled is { } isOn && known?.AuthRevision == revision && known.Lines.Contains(AdministrationText.Describe(isOn)))
+        if (isEnabled is { } isOn && known?.AuthRevision == revision && known.Lines.Contains(AuthAndMembersText.Describe(isOn)))
         {
-            read.Lines.AddRange(known.Lines.Where(line => !AdministrationText.IsMember(line)));
+            read.Lines.AddRange(known.Lines.Where(line => !AuthAndMembersText.IsMember(line)));
             return read;
         }
 
         if (isEnabled is { } truth)
         {
-            read.Lines.Add(AdministrationText.Describe(truth));
+            read.Lines.Add(AuthAndMembersText.Describe(truth));
         }
 
         // Several readings are in memory at once, so they share the lines that have not changed.
@@ -54,7 +54,7 @@ internal static class AdministrationReader
         {
             AuthUserGetResponse user = await CallAsync(source, (auth, options) =>
                 auth.UserGetAsync(new AuthUserGetRequest { Name = name }, options), cancellation).ConfigureAwait(false);
-            add(AdministrationText.DescribeUser(name, user.Roles));
+            add(AuthAndMembersText.DescribeUser(name, user.Roles));
         }
     }
 
@@ -66,7 +66,7 @@ internal static class AdministrationReader
         {
             AuthRoleGetResponse role = await CallAsync(source, (auth, options) =>
                 auth.RoleGetAsync(new AuthRoleGetRequest { Role = name }, options), cancellation).ConfigureAwait(false);
-            add(AdministrationText.DescribeRole(name, role.Perm));
+            add(AuthAndMembersText.DescribeRole(name, role.Perm));
         }
     }
 

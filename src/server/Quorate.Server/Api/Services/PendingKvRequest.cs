@@ -13,12 +13,12 @@ namespace Quorate.Server.Api.Services;
 /// <param name="Request">A read, the proposal of a write, or the task of a write whose caller is not known yet.</param>
 /// <param name="Start">A <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
 /// <param name="Caller">The user for whom a write was proposed.</param>
-internal readonly record struct PendingAnswer(KvService Service, object Request, ServerCallContext Context, long Start,
+internal readonly record struct PendingKvRequest(KvService Service, object Request, ServerCallContext Context, long Start,
     ValueTask<object> Consensus, AuthInfo? Caller = null) : ICriticalNotifyCompletion
 {
     public bool IsCompleted => Consensus.IsCompleted;
 
-    public PendingAnswer GetAwaiter() => this;
+    public PendingKvRequest GetAwaiter() => this;
 
     public void OnCompleted(Action continuation) => Consensus.ConfigureAwait(false).GetAwaiter().OnCompleted(continuation);
 

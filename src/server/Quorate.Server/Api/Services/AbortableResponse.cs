@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Services;
 /// Sends a response that is read from the database as fast as the client receives it. If the server gives the response up,
 /// because it holds memory or pages for too long, the call ends with an error.
 /// </summary>
-internal sealed class SlowClient(CancellationToken call) : IDisposable
+internal sealed class AbortableResponse(CancellationToken call) : IDisposable
 {
     private readonly CancellationTokenSource _ended = CancellationTokenSource.CreateLinkedTokenSource(call);
 

@@ -9,11 +9,11 @@ namespace Quorate.Backup.Recovery;
 /// The members of one cluster whose data directories are available after a failure. It determines which directory is the most
 /// complete, whether they still form a quorum, and whether writes may have been lost.
 /// </summary>
-internal sealed class Survivors
+internal sealed class SurvivingMembers
 {
     /// <param name="reports">At least one.</param>
     /// <exception cref="BackupException">The directories are not those of distinct members of one cluster.</exception>
-    public Survivors(IReadOnlyList<DirectoryReport> reports)
+    public SurvivingMembers(IReadOnlyList<DirectoryReport> reports)
     {
         if (reports.Select(report => report.ClusterId).Distinct().Count() > 1)
         {

@@ -7,7 +7,8 @@ namespace Quorate.Proxy.Api;
 /// Wraps the body of a member's HTTP response. It diverts each large gRPC message to <paramref name="memory"/>, which counts it
 /// in the budget, and gives gRPC's client the placeholder of <see cref="LargeMessages"/> instead.
 /// </summary>
-internal sealed class GatedStream(Stream body, ResponseMemory memory, int maxMessageSize = int.MaxValue) : AsyncReadStream
+internal sealed class BudgetedResponseStream(Stream body, ResponseMemory memory, int maxMessageSize = int.MaxValue)
+    : AsyncReadStream
 {
     private readonly byte[] _prefix = new byte[5];
     private ReadOnlyMemory<byte> _unread;
