@@ -4,8 +4,8 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// Spaces the steps of a job that reads or writes much of the database. While clients write, the job pauses twice as long as each
-/// step took. So it uses at most a third of the time of the disk and of a processor, however slow they are. Otherwise it runs at
-/// full speed. One thread at a time may use it.
+/// step took, but for at most a second. Unless its steps are very slow, it therefore uses at most a third of the time of the disk
+/// and of a processor. While no client writes, it runs at full speed. One thread at a time may use it.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)

@@ -26,7 +26,10 @@ internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Chan
         }
     }
 
-    /// <summary>Returns the bytes of all rows, plus an overhead for each item.</summary>
+    /// <summary>
+    /// Returns the approximate memory of the list in bytes: the key and row of each single change, plus the given overhead for
+    /// each item. A list of deletions counts with the overhead only.
+    /// </summary>
     public long SizeWith(int overhead)
     {
         long size = 0;

@@ -49,7 +49,8 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     public KeyHash? Hash { get; private set; }
 
     /// <summary>
-    /// Reads about this many rows or a MiB. Returns the number of rows. With many keys, the first steps only visit the index.
+    /// Reads about this many rows, or a MiB of them, and queues the obsolete ones for deletion. Returns the number of rows read.
+    /// That is 0 in the first steps for a large index, which only collect the revisions to keep.
     /// </summary>
     public int Step(BackendView view, int rows)
     {

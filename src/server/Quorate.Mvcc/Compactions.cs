@@ -31,7 +31,7 @@ internal sealed class Compactions(Backend backend, HeapPlan heap, Action<KeyHash
     private IndexCompaction? _ofIndex;
     private long _compactedRows;
 
-    /// <summary>The number of rows that compactions have removed since the start.</summary>
+    /// <summary>The number of rows that compactions have removed since the keyspace was opened.</summary>
     public long CompactedRows => Volatile.Read(ref _compactedRows);
 
     /// <summary>The time that the last <see cref="RemoveSome"/> spent on the key index.</summary>

@@ -18,6 +18,10 @@ internal sealed class HistoryHash
     private readonly byte[] _key = new byte[RevisionKey.TombstoneLength];
     private uint _hash = Crc32C.Update(0, Buckets.Key);
 
+    /// <summary>
+    /// Begins a hash of the rows up to the revision <paramref name="at"/>, in a store that was last compacted at
+    /// <paramref name="compacted"/>.
+    /// </summary>
     /// <param name="isOfCompaction">
     /// True if the hash is computed for a compaction at the revision. Keys that were deleted in exactly that revision then count
     /// as kept.
@@ -41,6 +45,10 @@ internal sealed class HistoryHash
     public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value) =>
         Add(main, sub, isTombstone, value, isNewest: null);
 
+    /// <summary>
+    /// Adds a row to the hash, unless a compaction has made it obsolete. Returns false if its revision is above the last one to
+    /// hash.
+    /// </summary>
     /// <param name="isNewest">
     /// Whether the row is the last one of its key up to the hashed revision; null to look that up in the index.
     /// </param>
@@ -64,7 +72,9 @@ internal sealed class HistoryHash
         return true;
     }
 
-    /// <summary>Whether a row has the value that its key had at a revision.</summary>
+    /// <summary>
+    /// Whether a row is the newest put of its key up to the revision <paramref name="at"/>, and the key still existed then.
+    /// </summary>
     private bool IsCurrent(ReadOnlySpan<byte> row, long main, int sub, long at) =>
         _root().Find(RowCodec.Decode(row).Key) is { } history && history.TryGet(at, out Revision newest)
         && newest.Main == main && newest.Sub == sub;

@@ -42,13 +42,19 @@ internal sealed class HistorySizeScan
     /// <summary>The revision of the last compaction when the scan was created.</summary>
     public long Compacted { get; }
 
-    /// <summary>Receives each key that has a counted revision.</summary>
+    /// <summary>
+    /// If set, it receives the total size of each key that has a counted revision, for the report of which keys fill the
+    /// database.
+    /// </summary>
     public SpaceTally? Tally { get; init; }
 
     /// <summary>A cache of value lengths. Rows that are in it need not be read from the database.</summary>
     public ValueLengths? Lengths { get; init; }
 
-    /// <summary>Whether a later compaction began before the last step ended.</summary>
+    /// <summary>
+    /// Whether the store was compacted between the creation of the scan and the end of its last step. The sum may then lack rows
+    /// that the compaction has removed.
+    /// </summary>
     public bool SawCompaction { get; private set; }
 
     /// <summary>Whether the scan has ended early, because the database was replaced.</summary>

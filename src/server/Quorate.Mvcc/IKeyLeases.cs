@@ -2,7 +2,9 @@ using System.ComponentModel;
 
 namespace Quorate.Mvcc;
 
-/// <summary>The functions of leases that the keyspace needs.</summary>
+/// <summary>
+/// What the keyspace needs from the lessor: checking that a lease exists, and tracking which lease each key is attached to.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IKeyLeases
 {

@@ -18,7 +18,10 @@ internal sealed class KeptRevisions(KeyIndex index, long at)
     private readonly List<Place> _run = [];
     private IEnumerator<KeyEntry>? _keys = index.Walk([], null).GetEnumerator();
 
-    /// <summary>Visits some more keys. Returns true once it has seen all.</summary>
+    /// <summary>
+    /// Collects the kept revisions of the next keys of the index into one sorted run. Returns true once all keys are done, after
+    /// which <c>Contains</c> may be called.
+    /// </summary>
     public bool Collect()
     {
         for (int count = 0; _keys is not null && count < KeysPerRun;)

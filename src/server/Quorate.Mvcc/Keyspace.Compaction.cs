@@ -6,13 +6,15 @@ public sealed partial class Keyspace
     /// <summary>Raised on the applier thread before the history is compacted at a revision.</summary>
     internal event Action<long>? Compacting;
 
-    /// <summary>The number of rows that compactions have removed since the start.</summary>
+    /// <summary>The number of rows that compactions have removed since the keyspace was opened.</summary>
     public long CompactedRows => _compactions.CompactedRows;
 
     /// <summary>The time that the last <see cref="RemoveCompacted"/> spent on the key index.</summary>
     public TimeSpan LastIndexStep => _compactions.LastIndexStep;
 
-    /// <summary>Whether a compaction has not ended yet.</summary>
+    /// <summary>
+    /// Whether a compaction is in progress, that is, has yet to remove old revisions from the database or the index.
+    /// </summary>
     public bool IsCompacting => _compactions.Scan is not null;
 
     /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
@@ -48,7 +50,10 @@ public sealed partial class Keyspace
     /// <summary>Returns a task that completes when the compactions requested so far have removed all their rows.</summary>
     public Task PhysicallyCompacted() => _compactions.WhenRemoved(_state);
 
-    /// <summary>Continues the compaction with some more rows and keys, for a store that only one thread changes.</summary>
+    /// <summary>
+    /// Does the next step of the running compaction on this thread: scans about this many rows, and then calls
+    /// <see cref="RemoveCompacted"/>. It is for a store that has no separate committer thread.
+    /// </summary>
     public void CompactStep(int keys)
     {
         for (int left = keys; left > 0 && CanScanCompacted;)

@@ -26,7 +26,10 @@ public sealed partial class Keyspace
         return (TxnResponse)response.ToMessage();
     }
 
-    /// <summary>Fixes the revision of a range request. It throws as <see cref="Range"/> does.</summary>
+    /// <summary>
+    /// Begins a range request: pins the state that it will read, and returns a response whose keys are looked up later. It throws
+    /// as <see cref="Range"/> does. The caller disposes the result.
+    /// </summary>
     internal LazyResponse BeginRange(RangeRequest request)
     {
         ReaderView reading = BeginRead();
@@ -51,7 +54,10 @@ public sealed partial class Keyspace
         }
     }
 
-    /// <summary>Fixes the revision of a transaction that only reads.</summary>
+    /// <summary>
+    /// Begins a transaction that only reads: pins the current state, and returns a response whose comparisons and ranges are
+    /// evaluated later. The caller disposes the result.
+    /// </summary>
     internal LazyResponse BeginReadTxn(TxnRequest request)
     {
         ReaderView reading = BeginRead();

@@ -82,6 +82,9 @@ public sealed partial class Keyspace
         Changed?.Invoke(revision, changes);
     }
 
+    /// <summary>
+    /// Returns the steps that find the key-value pairs for the response to a write. Each yields the work it has done.
+    /// </summary>
     /// <param name="changes">The number of changes in the newest revision.</param>
     private static IEnumerable<int> StepsOf(LazyResponse response, NotedRead[] reads, int changes)
     {
@@ -97,7 +100,10 @@ public sealed partial class Keyspace
         }
     }
 
-    /// <summary>Notes that a part of the response has the pairs of a range, as they are after the changes so far.</summary>
+    /// <summary>
+    /// Records that a part of the response must contain the pairs of a range, to be read after the write. Unless the request
+    /// names a revision, the read sees the changes that this write has made so far, and no later ones.
+    /// </summary>
     private void NoteRead(IMessage part, RangeRequest request) => _reads.Add(new NotedRead(part, request,
         request.Revision > 0 || _changes.Count == 0 ? PositionOf(request, _state.Revision)
             : new ReadPosition(NextRevision, _changes.Count)));

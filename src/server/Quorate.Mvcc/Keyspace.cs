@@ -52,10 +52,14 @@ public sealed partial class Keyspace
     /// <summary>The newest view of the index. It may be empty while a snapshot is installed.</summary>
     internal KeyIndexView Keys => State.Index.Published;
 
-    /// <summary>Whether reads wait for the index of a snapshot.</summary>
+    /// <summary>
+    /// Whether the old index was dropped for a received snapshot, so that new reads wait until the new index is ready.
+    /// </summary>
     internal bool IsLoading => State.IsEnding;
 
-    /// <summary>Limits what long reads of the store may cost.</summary>
+    /// <summary>
+    /// Tracks the long reads that hold old states of the store, and ends them if they keep too much memory or disk space.
+    /// </summary>
     internal StateReclaimer OldStates { get; }
 
     /// <summary>Raised on the applier thread after each revision, with its changes.</summary>

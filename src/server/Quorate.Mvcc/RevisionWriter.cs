@@ -34,6 +34,10 @@ internal sealed class RevisionWriter(Backend backend)
         _items.Add(change);
     }
 
+    /// <summary>
+    /// Adds the deletion of a key. The first deletions of a revision become single changes, and those beyond
+    /// <c>MaxCopiedBytes</c> go into compact lists.
+    /// </summary>
     /// <param name="key">The bytes of the entry's key.</param>
     public void AddDeletion(long revision, in KeyEntry entry, byte[] key)
     {

@@ -67,7 +67,10 @@ internal sealed class StoreState(KeyIndex index)
 
     public void BeginEnding() => _successor ??= new TaskCompletionSource<bool>();
 
-    /// <summary>Releases the readers that wait. Without a next state, they fail.</summary>
+    /// <summary>
+    /// Wakes the readers that wait for the next state. If loading that has failed (<paramref name="hasSuccessor"/> is false),
+    /// they throw the error that the server has stopped.
+    /// </summary>
     public void End(bool hasSuccessor) => _successor?.SetResult(hasSuccessor);
 
     public void WaitIfEnding()

@@ -142,7 +142,10 @@ public sealed partial class Backend
     public bool NeedsStoredIndex(long least, bool isLast = false) =>
         _indexFiles?.IsWorthwhile(Size, least, isLast ? 8 : 1) ?? false;
 
-    /// <summary>Whether a compaction at a revision may make the stored index useless. Only the applier may call it.</summary>
+    /// <summary>
+    /// Whether the stored index is from before a revision, and no newer one is being written. A compaction at that revision may
+    /// then invalidate it, so that the next start reads all rows. Only the applier may call it.
+    /// </summary>
     public bool IsStoredIndexOlderThan(long revision) => _indexFiles?.IsOlderThan(revision) ?? false;
 
     /// <summary>
@@ -158,7 +161,10 @@ public sealed partial class Backend
     /// <param name="path">The path of the stored index, as for <see cref="Open"/>.</param>
     public static bool DeleteStoredIndex(IFileSystem files, string path) => StoredIndexFiles.Forget(files, path);
 
-    /// <summary>Begins a copy that follows the commits. Its parts are read from states of <see cref="BeginRead"/>.</summary>
+    /// <summary>
+    /// Begins a copy of the database that also picks up the pages which later commits write, so that it needs no long read
+    /// transaction. The caller reads each part from a fresh transaction of <see cref="BeginRead"/>.
+    /// </summary>
     public IncrementalCopy BeginIncrementalCopy()
     {
         lock (_commitLock)
@@ -187,6 +193,9 @@ public sealed partial class Backend
     /// </summary>
     internal StoredIndex? DetachStoredIndex() => _indexFiles?.DetachStored();
 
-    /// <summary>Counts a row that the start had to read in addition to the stored index.</summary>
+    /// <summary>
+    /// Counts a row that the start had to read because it is newer than the stored index. The more such rows there are, the
+    /// sooner <see cref="NeedsStoredIndex"/> asks for a new index.
+    /// </summary>
     internal void CountReadRow(int length) => _indexFiles?.AddRow(length);
 }

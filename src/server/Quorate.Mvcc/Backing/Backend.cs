@@ -168,6 +168,7 @@ public sealed partial class Backend : IDisposable
         Volatile.Write(ref _term, term);
     }
 
+    /// <summary>Adds a key and its value to the current batch, so that the next commit stores them in a bucket.</summary>
     /// <exception cref="EtcdException">
     /// The key is empty or too long for the database. The request must fail here, as it does on every other member: if the commit
     /// failed instead, the member would stop, and stop again after every restart.

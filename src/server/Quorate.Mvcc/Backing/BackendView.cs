@@ -107,8 +107,9 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     }
 
     /// <summary>
-    /// Like <see cref="VisitRows"/>, but stops after the revision with which a number of rows or bytes is reached. Returns the
-    /// revision at which to continue; null if there are no more rows, or the function has returned false.
+    /// Like <see cref="VisitRows"/>, but stops once it has visited the given number of rows or bytes and has finished the main
+    /// revision that it is in. Returns the revision at which to continue; null if there are no more rows, or the function has
+    /// returned false.
     /// </summary>
     public long? VisitSome(long from, int rows, long bytes, RowVisitor visit)
     {

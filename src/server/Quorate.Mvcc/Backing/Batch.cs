@@ -73,12 +73,14 @@ internal sealed class Batch
     /// <summary>True once the batch is being committed. Nothing may be added to it then.</summary>
     public bool IsFrozen { get; set; }
 
+    /// <summary>Adds a put or a deletion of a key in a bucket, and updates the estimates of the batch's memory.</summary>
     /// <param name="value">Null for a deletion.</param>
     public void AddChange(byte[] bucket, byte[] key, byte[]? value)
     {
         if (bucket != Buckets.Key && (Changes is not [.., var last] || key.CommonPrefixLength(last.Key) < key.Length - 1))
         {
-            // The key is probably on another page than the previous one.
+            // The key is probably on another page than the previous one, so the commit will have to decode one more page. Add
+            // that page to the estimate of the commit's memory.
             NoteDecoded(ItemsPerPage);
         }
 
@@ -87,7 +89,10 @@ internal sealed class Batch
         Count(key.Length + (value?.Length ?? 0));
     }
 
-    /// <summary>Records that the commit will decode this many more items, because they share pages with changed ones.</summary>
+    /// <summary>
+    /// Adds unchanged items to the estimate <c>CommitSize</c>. The commit has to decode them into memory too, because they share
+    /// pages with changed ones.
+    /// </summary>
     public void NoteDecoded(long items) => CommitSize += items * ItemSize;
 
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)

@@ -42,7 +42,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>The number of the current file, 0 or 1. The next file gets the other number.</summary>
     private int _place;
 
-    /// <summary>The id for the next commit; 0 for none.</summary>
+    /// <summary>The id of the valid index file, which the next commit records in the database; 0 if no file is valid.</summary>
     public UInt128 Id => _id;
 
     /// <summary>Whether a new file is complete and its id has to be committed.</summary>
@@ -86,7 +86,10 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         return stored;
     }
 
-    /// <summary>Counts rows that a start would have to read in addition to the file.</summary>
+    /// <summary>
+    /// Adds new rows to the bytes that a start would have to read after loading the file. <c>IsWorthwhile</c> uses that sum to
+    /// decide when a new file is due.
+    /// </summary>
     public void AddRow(long length, long count = 1) => _rows += length + (count * BytesOfRow);
 
     /// <summary>
@@ -189,7 +192,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         }
     }
 
-    /// <summary>Deletes all files of a path. Returns false if there are none.</summary>
+    /// <summary>Deletes both stored index files, "path.0" and "path.1". Returns false if neither exists.</summary>
     public static bool Forget(IFileSystem files, string path)
     {
         bool any = false;
@@ -304,7 +307,10 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
             set => _isWhole = value;
         }
 
-        /// <summary>Whether the file must not be used.</summary>
+        /// <summary>
+        /// Whether the file was abandoned, because the database was replaced or a compaction removed a row that is newer than the
+        /// file. The next <c>Step</c> deletes it.
+        /// </summary>
         public bool IsGivenUp
         {
             get => _isGivenUp;

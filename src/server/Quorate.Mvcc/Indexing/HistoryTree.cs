@@ -17,7 +17,10 @@ internal sealed class HistoryTree
 
     public long CopiedNodes { get; private set; }
 
-    /// <summary>Adds a number to the surplus of all nodes on the path to a key.</summary>
+    /// <summary>
+    /// Updates the count of live keys after a key was created or deleted: adds <paramref name="change"/> to
+    /// <c>KeyNode.Surplus</c> in all nodes on the path to the key.
+    /// </summary>
     public void Count(byte[] key, int change)
     {
         if (change == 0)
@@ -47,7 +50,10 @@ internal sealed class HistoryTree
         node.Items[node.LowerBound(history.Key)] = history;
     }
 
-    /// <summary>Adds a history. The caller must add its surplus separately, with <c>Count</c>.</summary>
+    /// <summary>
+    /// Adds a key's history to the tree. The nodes' counts of live keys do not include it until the caller passes its
+    /// <c>KeyHistory.Surplus</c> to <c>Count</c>.
+    /// </summary>
     public void Insert(KeyHistory history)
     {
         byte[] key = history.Key;
@@ -89,6 +95,7 @@ internal sealed class HistoryTree
         node.Insert(node.LowerBound(key), key, history);
     }
 
+    /// <summary>Removes a key's history, merges nodes that become too small, and corrects the counts of live keys.</summary>
     /// <param name="surplus">The surplus of the removed history.</param>
     public void Remove(byte[] key, int surplus)
     {

@@ -52,7 +52,9 @@ internal sealed class IndexCompaction
         return false;
     }
 
-    /// <summary>Returns false if no run was left.</summary>
+    /// <summary>
+    /// Compacts the next packed run that needs it. Returns false if no run was left, or if the rest is skipped.
+    /// </summary>
     private bool CompactRun()
     {
         if (_nextRun is null || _packer.SparesReaders)
@@ -85,7 +87,9 @@ internal sealed class IndexCompaction
         return number < runs.RunCount;
     }
 
-    /// <summary>Returns false after the last history.</summary>
+    /// <summary>
+    /// Removes the obsolete revisions from about this many more histories. Returns false after the last history.
+    /// </summary>
     private bool CompactHistories(int count)
     {
         (byte[] from, bool isInRun) = _nextHistory!.Value;

@@ -13,10 +13,16 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
     private IKeyReader _earlier = (IKeyReader?)stored ?? new LoadedKeys([], []);
     private RowSorter _rows = new();
 
-    /// <summary>The revision of the last compaction, finished or not. The index gets only what that keeps.</summary>
+    /// <summary>
+    /// The revision of the last compaction, finished or not. Revisions that it has made obsolete are left out of the index, even
+    /// if their rows are still in the database.
+    /// </summary>
     public long Compacted { get; init; } = -1;
 
-    /// <summary>The memory for the rows that are sorted together.</summary>
+    /// <summary>
+    /// The memory limit in bytes for rows that wait to be sorted. When they reach it, they are merged into the keys loaded so
+    /// far, which frees that memory.
+    /// </summary>
     public long MaxBytes { get; init; } = long.MaxValue;
 
     public int RunLength { get; init; } = PackedRunBuilder.MaxKeys;

@@ -20,7 +20,10 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// <summary>The maximum number of histories in the tree that one step examines.</summary>
     private const int MaxSeen = 4096;
 
-    /// <summary>The number of changes between two steps. A step takes a few hundred microseconds.</summary>
+    /// <summary>
+    /// The number of key changes for which one step of packing is due, unless memory is urgently needed. A step takes a few
+    /// hundred microseconds.
+    /// </summary>
     private const int ChangesPerStep = 64;
 
     /// <summary>
@@ -31,7 +34,10 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
 
     private const int MaxStepsInARow = 16;
 
-    /// <summary>However full memory is, a write copies a run only to save this share of the run's size.</summary>
+    /// <summary>
+    /// While memory is tight, packing during a write copies a run only if that saves a share of the run's size. The required
+    /// share falls as memory fills up, but never below this value.
+    /// </summary>
     private const double MinSaving = 0.15;
 
     /// <summary>Above this <see cref="Fullness"/>, passes are thorough: they also pack keys with several revisions.</summary>
@@ -162,6 +168,9 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         return next;
     }
 
+    /// <summary>
+    /// Builds the runs that replace a run: they have its keys and the given histories, without compacted revisions.
+    /// </summary>
     /// <param name="histories">
     /// The histories from the tree that are to be packed, in order. The method appends those of the run's own histories that it
     /// packs too.

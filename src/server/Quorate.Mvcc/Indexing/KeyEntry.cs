@@ -1,6 +1,9 @@
 namespace Quorate.Mvcc.Indexing;
 
-/// <summary>A key that was found in the index. It has either a history or a place in a packed run.</summary>
+/// <summary>
+/// A key that was found in the index, with access to its revisions. It hides whether those are stored in a <c>KeyHistory</c> of
+/// their own or in a packed run.
+/// </summary>
 internal readonly struct KeyEntry
 {
     private readonly KeyHistory? _history;

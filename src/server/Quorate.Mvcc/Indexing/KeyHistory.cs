@@ -75,7 +75,7 @@ internal sealed class KeyHistory(byte[] key)
     public long Size =>
         BaseSize + key.Length + ((long)Math.Max(_later?.Length ?? 0, IsLive ? _count : 0) * Unsafe.SizeOf<Revision>());
 
-    /// <summary>Creates a history with no spare room.</summary>
+    /// <summary>Creates a history with the given revisions. Its array is exactly as long as they need, to save memory.</summary>
     /// <param name="revisions">At least one.</param>
     public static KeyHistory Of(byte[] key, ReadOnlySpan<Revision> revisions, long created, long version)
     {
@@ -158,7 +158,10 @@ internal sealed class KeyHistory(byte[] key)
         return index >= 0 && !revision.IsTombstone;
     }
 
-    /// <summary>Returns the position of the first revision that <see cref="Revision.KeptOf"/> would keep.</summary>
+    /// <summary>
+    /// Returns the position of the oldest revision that survives a compaction at the given revision (see
+    /// <see cref="Revision.KeptOf"/>). It equals <c>Count</c> if none survives.
+    /// </summary>
     public int FirstKept(long compacted)
     {
         int last = LastNotAbove(compacted, out Revision[]? later);

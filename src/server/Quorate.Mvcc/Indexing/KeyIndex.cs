@@ -60,7 +60,10 @@ internal sealed class KeyIndex
     /// <summary>The current view for readers.</summary>
     public KeyIndexView Published => Volatile.Read(ref _published);
 
-    /// <summary>The view of the writer, which includes the change in progress. It cannot count keys.</summary>
+    /// <summary>
+    /// The view of the writer, which includes the change in progress. It must not be used to count keys, because the counts of
+    /// deleted keys are updated only by <c>Publish</c>.
+    /// </summary>
     public KeyIndexView Working => new(_tree.Root, _packed, 0);
 
     /// <summary>
@@ -150,7 +153,10 @@ internal sealed class KeyIndex
         }
     }
 
-    /// <summary>Announces that each history will be passed to <see cref="Compact"/> before <see cref="EndCompaction"/>.</summary>
+    /// <summary>
+    /// Starts to measure the largest history anew, so that the memory estimate <c>Bytes</c> can fall after a compaction. The
+    /// caller must pass each history to <see cref="Compact"/> before it calls <see cref="EndCompaction"/>.
+    /// </summary>
     public void BeginCompaction() => _largestLately = 0;
 
     public void EndCompaction() => _largest = _largestLately;

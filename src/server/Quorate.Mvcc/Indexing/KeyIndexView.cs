@@ -1,8 +1,8 @@
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// An immutable view of all keys: the packed runs, and the tree of histories. Both still get later revisions of their keys, which
-/// readers ignore.
+/// A view of all keys for readers: the packed runs, and the tree of histories. Its set of keys never changes. The writer still
+/// appends later revisions to those keys, which readers ignore.
 /// </summary>
 /// <param name="since">The first revision to which the view applies.</param>
 internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long since)

@@ -95,7 +95,9 @@ internal sealed class KeyNode(bool isLeaf, long epoch)
     }
 
     /// <summary>
-    /// Returns the sum of the surpluses of all keys before the given one. The revision must be that of the tree.
+    /// Returns the sum of <c>KeyHistory.Surplus</c> over all keys before the given one. Adding the live keys of the packed runs
+    /// to it gives the number of live keys. The nodes' sums are those of the revision at which this tree was published, so
+    /// <paramref name="at"/> must be that revision.
     /// </summary>
     public long SurplusBelow(ReadOnlySpan<byte> key, long at)
     {

@@ -93,7 +93,10 @@ internal sealed class PackedKeys
         return _before[run] + _runs[run].Keys.LowerBound(key);
     }
 
-    /// <summary>Like <see cref="CountBelow"/>, without keys that have a tombstone. The revision must be the list's.</summary>
+    /// <summary>
+    /// Like <see cref="CountBelow"/>, but without deleted keys. The stored counts of tombstones are those of the revision at
+    /// which this list was published, so <paramref name="at"/> must be that revision.
+    /// </summary>
     public long CountLiveBelow(ReadOnlySpan<byte> key, long at)
     {
         if (DeletedCount == 0)
@@ -139,7 +142,10 @@ internal sealed class PackedKeys
 
     public PackedKeys Copy() => new([.. _runs], _before, _deleted, DeletedCount);
 
-    /// <summary>Returns a run whose histories the writer may replace. The list must not be published yet.</summary>
+    /// <summary>
+    /// Returns a run whose histories the writer may replace without affecting readers. It copies the run first, unless that was
+    /// already done in this epoch. The list must not be published yet.
+    /// </summary>
     public PackedRun Own(int run, long epoch)
     {
         if (_runs[run].Epoch != epoch)

@@ -83,7 +83,10 @@ internal sealed class PackedRun
 
     public byte[] First { get; }
 
-    /// <summary>The epoch in which this copy was made, as for <see cref="KeyNode"/>; -1 if it is no copy.</summary>
+    /// <summary>
+    /// The epoch (the period between two publications of the index) in which this copy was made; -1 if it is no copy. No reader
+    /// has a copy of the current epoch, so the writer may change it in place.
+    /// </summary>
     public long Epoch { get; private set; } = -1;
 
     /// <summary>

@@ -9,7 +9,10 @@ internal sealed class PackedRunBuilder(int length)
     /// <summary>The maximum number of keys in a run.</summary>
     public const int MaxKeys = 2048;
 
-    /// <summary>The size of keys and earlier revisions at which a run ends, in bytes. Packing copies whole runs.</summary>
+    /// <summary>
+    /// A run ends once its keys and their earlier revisions take this many bytes. Packing copies whole runs, so this limits the
+    /// work of one step.
+    /// </summary>
     public const int MaxBytes = 448 * 1024;
 
     /// <summary>

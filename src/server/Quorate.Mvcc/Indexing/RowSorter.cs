@@ -13,7 +13,7 @@ namespace Quorate.Mvcc.Indexing;
 /// </remarks>
 internal sealed unsafe class RowSorter : IKeyReader, IDisposable
 {
-    /// <summary>Smaller groups are sorted by comparing whole keys.</summary>
+    /// <summary>A group of fewer keys than this is sorted by comparing whole keys, instead of eight bytes at a time.</summary>
     private const int FewKeys = 24;
 
     /// <summary>
@@ -229,6 +229,7 @@ internal sealed unsafe class RowSorter : IKeyReader, IDisposable
         return Math.Max(common.Length, depth);
     }
 
+    /// <summary>One revision of a key, in a linked list that leads from the newest to the oldest.</summary>
     /// <param name="Sub">The sub-revision; its bitwise complement for a deletion.</param>
     /// <param name="Earlier">The index of the key's previous revision in <c>_revisions</c>; -1 if there is none.</param>
     [StructLayout(LayoutKind.Sequential, Pack = 1)]

@@ -7,8 +7,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// Reads a key index from a file (<see cref="StoredIndexFormat"/>) whose checksums are right. It holds one block at a time,
-/// because the whole file may be as large as the index that is built from it.
+/// Reads the keys of a stored index file (<see cref="StoredIndexFormat"/>) in order, after verifying all its checksums. It holds
+/// one block at a time, because the whole file may be as large as the index that is built from it.
 /// </summary>
 internal sealed unsafe class StoredIndex : IKeyReader, IDisposable
 {

@@ -97,7 +97,7 @@ internal sealed class StoredIndexWriter : IDisposable
         entry.CopyRevisions(_revision, _revisions, out long created, out long version);
         if (_revisions.Count == 0)
         {
-            // The key was created later.
+            // The key was created after the file's revision, so leave it out. A start finds it in the rows after that revision.
             return;
         }
 

@@ -27,6 +27,7 @@ internal sealed class LeaseOwners
         }
     }
 
+    /// <summary>Records the owner of a lease, and counts the lease for that owner. A lease without an owner is ignored.</summary>
     /// <param name="user">Null or empty if the grant names no user.</param>
     public void Add(long lease, string? user)
     {

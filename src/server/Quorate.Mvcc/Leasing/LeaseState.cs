@@ -7,7 +7,10 @@ internal sealed class LeaseState(long id, long ttl)
 
     public long Ttl => ttl;
 
-    /// <summary>The remaining seconds at the last checkpoint; 0 if there was none.</summary>
+    /// <summary>
+    /// The remaining seconds that the last lease checkpoint in the log recorded; 0 if there was none. A new leader gives the
+    /// lease this time instead of its full time to live.
+    /// </summary>
     public long RemainingTtl { get; set; }
 
     /// <summary>The expiry on this member's monotonic clock; the maximum value if this member is not the leader.</summary>

@@ -30,10 +30,10 @@ internal sealed class LeasedKeys
     public IEnumerable<KeyValuePair<byte[], long>> All =>
         _table.All.Select(each => KeyValuePair.Create(each.Key, each.Value.Lease.Id));
 
-    /// <summary>Returns 0 for a key without a lease.</summary>
+    /// <summary>Returns the id of the lease that a key is attached to; 0 if there is none.</summary>
     public long LeaseOf(ReadOnlySpan<byte> key) => _table.Find(key).Lease?.Id ?? 0;
 
-    /// <summary>Adds a key that has no lease.</summary>
+    /// <summary>Attaches a key to a lease. The key must not be attached to any lease at present.</summary>
     public void Add(byte[] key, LeaseState lease)
     {
         List<byte[]> keys = lease.Keys ??= new(1);

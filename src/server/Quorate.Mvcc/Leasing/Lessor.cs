@@ -247,7 +247,9 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
-    /// <summary>Adds a lease to <see cref="Grantees"/>, unless it has ended already.</summary>
+    /// <summary>
+    /// Records in <see cref="Grantees"/> which caller a lease was granted to, unless the lease was already revoked.
+    /// </summary>
     internal void NoteGrantee(long id, string caller)
     {
         lock (_lock)

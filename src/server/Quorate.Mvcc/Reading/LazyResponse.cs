@@ -31,7 +31,8 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
     public OpenRead Read => read;
 
     /// <summary>
-    /// The account to which the memory and time of the read are charged if the response cannot be completed at once.
+    /// The caller's account with the fair scheduler. The memory and time of the read are charged to it if the response cannot be
+    /// completed at once.
     /// </summary>
     public Account? Account { get; set; }
 
@@ -69,12 +70,16 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
     }
 
     /// <summary>
-    /// Plans a small response on this thread. Returns false if it is larger; <see cref="PlanAsync"/> does the rest.
+    /// Tries to plan the response (find its pairs and their size) on this thread, with a small amount of work. Returns false if
+    /// that was not enough; <see cref="PlanAsync"/> then does the rest.
     /// </summary>
     /// <exception cref="EtcdException">A revision cannot be read, or memory is short.</exception>
     public bool TryPlanAtOnce() => TryFinish(RangeScan.FirstBatch);
 
-    /// <summary>Plans the response in the turns of its account.</summary>
+    /// <summary>
+    /// Plans the response (finds its pairs and their size) in steps. Before each step it waits until the fair scheduler gives the
+    /// caller a turn, so that a large read does not delay other callers.
+    /// </summary>
     /// <exception cref="EtcdException">A revision cannot be read, or memory is short.</exception>
     public async Task PlanAsync(CancellationToken cancellation)
     {
@@ -87,7 +92,7 @@ internal sealed class LazyResponse(IMessage message, OpenRead read, PageCounts p
         while (!TryFinish(RangeScan.Batch));
     }
 
-    /// <summary>Plans the response on this thread, however long that takes.</summary>
+    /// <summary>Plans the response (finds its pairs and their size) on this thread, however long that takes.</summary>
     public void Plan()
     {
         while (!TryFinish(int.MaxValue))

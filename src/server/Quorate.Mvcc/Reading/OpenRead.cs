@@ -85,7 +85,10 @@ internal sealed class OpenRead(StateReclaimer states, StateView reading) : State
     /// </summary>
     public void Require(ReadPosition position) => _maxCompaction = Math.Min(_maxCompaction, position.MaxCompaction);
 
-    /// <summary>Calls <see cref="StateHold.Register"/>, and charges the memory of the read to an account from now on.</summary>
+    /// <summary>
+    /// Prepares the read for lasting longer than one step: subjects it to the limits on old states
+    /// (<see cref="StateHold.Register"/>), and charges its memory to an account from now on. Further calls do nothing.
+    /// </summary>
     public void Prolong(Account account)
     {
         if (_memory is null)

@@ -10,7 +10,9 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>Finds the keys of one range request, filters, sorts and counts them (spec 02 §3).</summary>
 internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPosition position, PageCounts pages)
 {
-    /// <summary>Comparing this many bytes counts as much work as visiting a key.</summary>
+    /// <summary>
+    /// When values are compared, this many bytes count as one unit of a step's work, the same as visiting one key.
+    /// </summary>
     public const int BytesPerKey = 2048;
 
     /// <summary>
@@ -189,7 +191,9 @@ internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPositio
         && ((request.MinCreateRevision | request.MaxCreateRevision) == 0
             || IsWithin(read.GenerationOf(key, revision).Created, request.MinCreateRevision, request.MaxCreateRevision));
 
-    /// <summary>A bound of 0 is no bound.</summary>
+    /// <summary>
+    /// Whether a revision is within the inclusive bounds of a request's filter. A bound of 0 means that there is none.
+    /// </summary>
     private static bool IsWithin(long value, long least, long most) =>
         (least == 0 || value >= least) && (most == 0 || value <= most);
 

@@ -34,6 +34,10 @@ internal sealed class RowChunk
     /// <summary>The next of the chunks whose rows the read has kept.</summary>
     public RowChunk? NextKept { get; set; }
 
+    /// <summary>
+    /// Returns the revisions of the rows. Unless the chunk stores them, it finds them by walking the index from <c>FirstKey</c>
+    /// on.
+    /// </summary>
     /// <param name="keys">Receives the keys, if the rows are those of consecutive ones.</param>
     public Revision[] RevisionsIn(KeyIndexView index, KeyEntry[]? keys)
     {

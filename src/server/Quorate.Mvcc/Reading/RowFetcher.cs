@@ -14,6 +14,7 @@ internal static class RowFetcher
     /// </summary>
     private const int GroupSize = 16;
 
+    /// <summary>Returns the row of one revision.</summary>
     /// <exception cref="Storage.StorageException">The database lacks the row.</exception>
     public static Row Fetch(BackendView view, Revision revision, BoltFinder? finder = null) =>
         view.TryGetRow(revision.Main, revision.Sub, out Row row, finder)
@@ -48,6 +49,10 @@ internal static class RowFetcher
         return rows;
     }
 
+    /// <summary>
+    /// Looks up a group of rows in three passes (find the leaf, prefetch the key, read the value), so that their cache misses
+    /// overlap.
+    /// </summary>
     /// <param name="group">Indexes of <paramref name="revisions"/> and <paramref name="rows"/>.</param>
     private static void FetchGroup(BackendView view, StagedFinder finder, ReadOnlySpan<Revision> revisions,
         ReadOnlySpan<int> group, Row[] rows)

@@ -132,6 +132,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
         }
     }
 
+    /// <summary>A key in the heap: the number by which it is sorted, and its <c>KeyEntry.Place</c> in the index.</summary>
     /// <param name="Number">The position of the key in key order, which breaks ties.</param>
     internal readonly record struct Candidate(long Field, object Holder, int Index, int Number);
 }

@@ -16,10 +16,13 @@ internal abstract class StateHold : IDisposable
     /// <summary>Raised on another thread when the hold was ended from outside.</summary>
     public event Action? Failed;
 
-    /// <summary>What holds the state, for the log.</summary>
+    /// <summary>A short description of the reader, such as "hash" or "response", for log messages.</summary>
     public required string Holder { get; init; }
 
-    /// <summary>Whether another member needs it. Such holds are ended last, and with an <see cref="IOException"/>.</summary>
+    /// <summary>
+    /// Whether the state is held for another member, as for sending it a snapshot. Unless they are abandoned, such holds are
+    /// ended after those of clients. They fail with an <see cref="IOException"/>.
+    /// </summary>
     public bool IsForPeer { get; init; }
 
     /// <summary>
@@ -46,8 +49,8 @@ internal abstract class StateHold : IDisposable
     protected Exception Failure => Volatile.Read(ref _failure) ?? new ObjectDisposedException(Holder);
 
     /// <summary>
-    /// Subjects the hold to the limits of <c>OldStates</c>. It must be called before the holder waits for anything, or the state
-    /// could be kept without limit. Further calls do nothing.
+    /// Subjects the hold to the reclaimer's limits on memory and disk space. It must be called before the holder waits for
+    /// anything, or the state could be kept without limit. Further calls do nothing.
     /// </summary>
     public void Register(StateReclaimer states)
     {
@@ -57,14 +60,17 @@ internal abstract class StateHold : IDisposable
         }
     }
 
-    /// <summary>Begins a short step, during which the state stays the same.</summary>
+    /// <summary>
+    /// Takes the hold's lock for a short step of reading, and records progress. Until the scope is disposed, no other thread can
+    /// end the hold or move it to a newer state.
+    /// </summary>
     public Lock.Scope Enter()
     {
         Touch();
         return Gate.EnterScope();
     }
 
-    /// <summary>Records progress.</summary>
+    /// <summary>Records that the holder has made progress, so that it does not count as stalled and is not ended early.</summary>
     public virtual void Touch() => Idle = TimeSpan.Zero;
 
     public void ThrowIfEnded() => _ = Pages ?? throw Failure;

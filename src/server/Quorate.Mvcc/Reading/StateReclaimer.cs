@@ -32,7 +32,7 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     private readonly HashSet<StateHold> _holds = [];
     private bool _isChecking;
 
-    /// <summary>Raised when a hold was ended for its cost, with the reason.</summary>
+    /// <summary>Raised when a hold was ended because it kept too much memory or disk space, with the reason.</summary>
     public event Action<StateHold, string>? Ended;
 
     public TimeProvider Time { get; set; } = TimeProvider.System;
@@ -177,7 +177,7 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
         }
         catch (Exception error) when (error is EtcdException or Storage.StorageException)
         {
-            // The member has stopped, or its database is damaged.
+            // The member has stopped, or its database is damaged. No reader can continue, so end all holds.
             holds.ForEach(hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
         }
         catch (Exception error)

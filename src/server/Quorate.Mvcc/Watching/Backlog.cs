@@ -48,7 +48,10 @@ internal sealed class Backlog(WatchFeed feed, Account account)
         }
     }
 
-    /// <summary>Adds the events of one revision for a group.</summary>
+    /// <summary>
+    /// Queues the delivery of one revision's events to a group of watchers. If the backlog is full or ends with a gap, it records
+    /// the revision as a gap instead, and the watchers read it from the store.
+    /// </summary>
     public bool AddEvents(WatchGroup group, EventList events)
     {
         long revision = events[0].Revision;

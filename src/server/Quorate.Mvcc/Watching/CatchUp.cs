@@ -200,13 +200,17 @@ internal sealed class CatchUp(WatchFeed feed)
         }
     }
 
+    /// <summary>
+    /// Hands the result of a read to one watcher: queues its events and advances it, lets it try again later, or ends it if the
+    /// read failed or its revision is compacted.
+    /// </summary>
     /// <param name="next">The revision from which the history was read for the watcher.</param>
     private void Deliver(Watcher watcher, long next, CatchUpBatch batch)
     {
         OutputQueue queue = watcher.Stream.Queue;
         if (batch.Error is { } error)
         {
-            // The client reconnects and resumes at its last revision.
+            // The store could not be read, so fail the whole stream. The client reconnects and resumes at its last revision.
             watcher.State = WatcherState.Ended;
             watcher.Stream.Fail(error);
         }

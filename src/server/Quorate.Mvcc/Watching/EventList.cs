@@ -43,6 +43,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         }
     }
 
+    /// <summary>Appends an event. The first events are stored in the list itself, and later ones in the shared pages.</summary>
     /// <param name="pages">
     /// The pages that all lists of one revision or one read share. The caller passes the same variable for each list. It is null
     /// until the first list needs pages.

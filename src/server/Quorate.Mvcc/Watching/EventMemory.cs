@@ -65,7 +65,9 @@ internal sealed class EventMemory
     /// <summary>Reduces the reservation to this size in bytes, and returns the rest to the budget.</summary>
     public void ShrinkTo(long bytes) => _reservation.Remove(Math.Max(0, Bytes - bytes));
 
-    /// <summary>Records that a client has received a part of the events.</summary>
+    /// <summary>
+    /// Tells the memory budget that a client has received a part of the events, so that they do not count as stalled.
+    /// </summary>
     public void Touch() => _reservation.Touch();
 
     private void Evict()

@@ -26,6 +26,7 @@ public sealed class WatchEvent(Change change, long revision)
     /// <summary>The approximate memory use in bytes.</summary>
     internal int Size => SizeOf(change.Key.Length, change.Row?.Length);
 
+    /// <summary>Returns the approximate memory of an event in bytes, from the lengths of its key and its row.</summary>
     /// <param name="row">The size of the row; null for a deletion, whose pair repeats the key.</param>
     internal static int SizeOf(int key, int? row) => Overhead + key + (row ?? key);
 

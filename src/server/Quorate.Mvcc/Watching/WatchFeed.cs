@@ -276,7 +276,9 @@ internal sealed class WatchFeed
         Hub.Release(this);
     }
 
-    /// <summary>Returns what the budget counts for a watcher, which is half of its size.</summary>
+    /// <summary>
+    /// Returns the bytes that the memory budget is charged for a watcher: half of its size (see <c>SizeDivisor</c>).
+    /// </summary>
     public static long BytesOf(Watcher watcher) =>
         (WatcherSize + watcher.Range.Start.Length + watcher.Range.End.Length) / SizeDivisor;
 

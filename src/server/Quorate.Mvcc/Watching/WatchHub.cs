@@ -189,7 +189,7 @@ public sealed class WatchHub
         return feed.Open();
     }
 
-    /// <summary>Called when a stream of a feed has been closed.</summary>
+    /// <summary>Counts a closed stream, and forgets its feed if that was the last one.</summary>
     internal void Release(WatchFeed feed)
     {
         lock (_lock)

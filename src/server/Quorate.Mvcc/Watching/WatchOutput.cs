@@ -28,7 +28,10 @@ public sealed record WatchOutput
     /// <summary>Whether the client accepts a large response in several fragments.</summary>
     public bool MayFragment { get; init; }
 
-    /// <summary>Whether the events are those of one revision, for a watcher that was up to date.</summary>
+    /// <summary>
+    /// Whether the events are those of one revision, for a watcher that was up to date. Their previous values may then still be
+    /// read shortly after a compaction has removed them.
+    /// </summary>
     internal bool IsLive { get; init; }
 
     internal static WatchOutput Of(Watcher watcher, long revision, IReadOnlyList<WatchEvent> events) => new()

@@ -15,7 +15,9 @@ public sealed class WatchStream : IDisposable
     /// <summary>The message with which a watch is refused for lack of memory. Its code is RESOURCE_EXHAUSTED.</summary>
     internal const string ShortageText = "etcdserver: no memory for another watcher; cancel some watches or try again later";
 
-    /// <summary>The number of unsent responses without events at which the stream takes no more requests.</summary>
+    /// <summary>
+    /// When this many responses without events wait for the client, the stream takes no more requests until it reads.
+    /// </summary>
     internal const int MaxAnswers = 128;
 
     private const string ShortageReason = $"rpc error: code = ResourceExhausted desc = {ShortageText}";

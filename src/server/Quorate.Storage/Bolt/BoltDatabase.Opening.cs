@@ -56,7 +56,8 @@ public sealed unsafe partial class BoltDatabase
     public void Recheck() => _checksums.Recheck();
 
     /// <summary>
-    /// Checks that the file was not truncated below the pages in use. This is cheap enough to do once a second.
+    /// Checks that the file was not truncated below the pages in use, because reading a missing page through the memory mapping
+    /// would end the process. It only asks for the file's length.
     /// </summary>
     /// <exception cref="BoltException">The file is shorter than the newest state.</exception>
     public void CheckLength()
@@ -69,7 +70,7 @@ public sealed unsafe partial class BoltDatabase
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            // The file was replaced, or the database is closed.
+            // The file was replaced, or the database is closed, so there is nothing to check.
             return;
         }
 

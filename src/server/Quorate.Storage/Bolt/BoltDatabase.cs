@@ -16,7 +16,10 @@ namespace Quorate.Storage.Bolt;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed unsafe partial class BoltDatabase : IDisposable
 {
-    /// <summary>Writes of this many bytes go to the disk while the commit is still being encoded.</summary>
+    /// <summary>
+    /// After a write of at least this many bytes, the system is asked to start flushing it at once, while the commit is still
+    /// being encoded. That leaves less for the final sync.
+    /// </summary>
     private const int EarlyWriteback = 128 * 1024;
 
     private readonly IFileSystem _files;
@@ -93,7 +96,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private ulong _freeCount;
     private ulong _dataCount;
 
-    /// <summary>The number of free pages that the search has yet to find.</summary>
+    /// <summary>
+    /// The number of pages that are free according to the meta page, but cannot be reused until <c>_search</c> has found them.
+    /// </summary>
     private ulong _unfoundCount;
 
     /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
@@ -332,7 +337,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         Publish();
     }
 
-    /// <summary>Frees pages that are no longer used from a transaction on.</summary>
+    /// <summary>
+    /// Frees the pages that a committed transaction has replaced. They are reused once no older reader needs them.
+    /// </summary>
     internal void Free(ulong transaction, List<ulong> pages)
     {
         _search?.Exclude(pages);
@@ -362,6 +369,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         Dispose();
     }
 
+    /// <summary>Marks the write transaction as ended, so that the next one may begin.</summary>
     /// <param name="hasFailed">
     /// True if the commit failed halfway. It is then unknown what the disk contains, so the database refuses further writes.
     /// </param>

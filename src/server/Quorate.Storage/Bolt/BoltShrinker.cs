@@ -28,7 +28,7 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// <summary>After the shrinker has given up, this many more pages must become free before it tries again.</summary>
     private const long Slack = 1024;
 
-    /// <summary>A plan that shortened the file by fewer pages than this counts as fruitless.</summary>
+    /// <summary>A plan (one batch of page moves) that shortened the file by fewer pages than this counts as fruitless.</summary>
     private const long Progress = 64;
 
     /// <summary>
@@ -37,7 +37,10 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// </summary>
     private const int MaxFruitlessPlans = 3;
 
-    /// <summary>The number of pages that may be read for each page that may be written. Reading is much cheaper.</summary>
+    /// <summary>
+    /// In the search for sparse leaves, a step may read this many times as many pages as it may rewrite, because reading is much
+    /// cheaper.
+    /// </summary>
     private const int ReadsPerWrite = 4;
 
     private readonly Queue<PagePlace> _moves = [];
@@ -129,7 +132,10 @@ public sealed class BoltShrinker(BoltDatabase database)
         return transaction;
     }
 
-    /// <summary>Finds the pages at the end of the file. Returns false if the last plans have not shortened the file.</summary>
+    /// <summary>
+    /// Plans the next moves: queues the used pages of a section at the end of the file, last page first. Returns false, and gives
+    /// up, if several plans in a row have hardly shortened the file.
+    /// </summary>
     private bool PlanMoves()
     {
         long size = database.Size / database.PageSize, free = FreePages + database.Pending.Count;

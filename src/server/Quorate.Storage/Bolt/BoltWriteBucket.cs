@@ -29,6 +29,7 @@ public sealed class BoltWriteBucket
 
     public void Put(byte[] key, byte[] value) => Put(key, value, following: 0);
 
+    /// <summary>Sets the value of a key. The arrays are not copied, so they must not change until the transaction ends.</summary>
     /// <param name="following">The number of keys that will be put right after this one, so that room is made only once.</param>
     public void Put(byte[] key, ArraySegment<byte> value, int following) => Put(new ArraySegment<byte>(key), value, following);
 

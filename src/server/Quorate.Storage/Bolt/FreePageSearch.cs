@@ -67,7 +67,10 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
         return false;
     }
 
-    /// <summary>Adds the free pages. Call it after the last step.</summary>
+    /// <summary>
+    /// Adds all pages that the search has not marked as used to the free pages. Call it only after the last step, or pages in use
+    /// would be overwritten.
+    /// </summary>
     public void AddTo(FreePages free) => free.AddUnmarked(_known);
 
     private void VisitRoot(BoltReadTransaction reader, Page page, int depth)

@@ -107,7 +107,9 @@ internal sealed class FreePages
         return lowest;
     }
 
-    /// <summary>Adds single pages. It sorts the list.</summary>
+    /// <summary>
+    /// Marks the pages with these ids as free, joining consecutive ones into runs. It sorts the given list in place.
+    /// </summary>
     public void Add(List<ulong> pages)
     {
         pages.Sort();

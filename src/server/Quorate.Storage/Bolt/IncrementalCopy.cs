@@ -132,7 +132,9 @@ public sealed class IncrementalCopy : IDisposable
         _nextAtConfirmation = _next;
     }
 
-    /// <summary>Records that the parts since the last confirmation may be lost, so that their nodes are read again.</summary>
+    /// <summary>
+    /// Records that the target may have lost the parts sent since the last <c>Confirm</c>, so that their nodes are read again.
+    /// </summary>
     public void Rewind()
     {
         _unread.Or(_unconfirmed);

@@ -58,7 +58,10 @@ internal readonly unsafe struct Page
 
     public bool IsLeaf => Kind == PageKind.Leaf;
 
-    /// <summary>Returns a page of the file, and checks it if that has not been done in this round.</summary>
+    /// <summary>
+    /// Returns a page of the file. It first verifies the page's checksum, unless that was done since the page was written and
+    /// since the last <c>BoltDatabase.Recheck</c>.
+    /// </summary>
     public static Page At(BoltDatabase database, byte* mapping, ulong id, ulong highWater)
     {
         if (id < 2 || id >= highWater)

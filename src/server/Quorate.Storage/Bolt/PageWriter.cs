@@ -15,7 +15,7 @@ internal sealed class PageWriter(BoltDatabase database) : IDisposable
     private ulong _first;
     private int _length;
 
-    /// <summary>The first page of each node so far.</summary>
+    /// <summary>The id of the first page of each tree node that this commit has written so far.</summary>
     public List<ulong> Nodes { get; } = [];
 
     /// <summary>Returns zeroed space for the pages of a node. The caller must fill it before its next call.</summary>

@@ -26,7 +26,10 @@ internal sealed class PendingPages(ulong opened, Func<ulong[]> openStates)
     /// </summary>
     private uint[] _written = [];
 
-    /// <summary>The number of pages that wait or have not been taken yet. Only the writing thread changes it.</summary>
+    /// <summary>
+    /// The number of pages here: those that wait for readers, and released ones that <c>TakeReleased</c> has not returned yet.
+    /// Only the writing thread changes it.
+    /// </summary>
     public int Count { get; private set; }
 
     public void MarkWritten(ulong transaction, int first, int count)

@@ -44,6 +44,7 @@ internal sealed class StagedFinder(BoltReadTransaction transaction, BoltBucket b
 
     private Page LeafAt(Place place) => place.Leaf == 0 ? bucket.Root : transaction.PageAt(place.Leaf);
 
+    /// <summary>Where a key is expected: its leaf page, and its probable index in that leaf.</summary>
     /// <param name="Leaf">The id of a page; 0 for the root.</param>
     /// <param name="Guess">See <see cref="Page.GuessIndex"/>.</param>
     public readonly record struct Place(ulong Leaf, ulong Guess);

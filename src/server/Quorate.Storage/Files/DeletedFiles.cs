@@ -9,7 +9,9 @@ namespace Quorate.Storage.Files;
 /// </summary>
 internal static class DeletedFiles
 {
-    /// <summary>The number of bytes that are freed at once.</summary>
+    /// <summary>
+    /// The number of bytes by which a file is shortened in one step, so that no step occupies the disk for long.
+    /// </summary>
     public const long Piece = 1 << 20;
 
     /// <summary>Files up to this size in bytes are freed at once.</summary>
@@ -96,7 +98,10 @@ internal static class DeletedFiles
         }
     }
 
-    /// <summary>Gives the deleted files a moment to return space. Returns false at once if there are none.</summary>
+    /// <summary>
+    /// Sleeps for 10 ms and returns true if deleted files are still being freed in the background, so that a write which found
+    /// the disk full can try again. Otherwise returns false at once.
+    /// </summary>
     public static bool WaitBriefly()
     {
         if (Volatile.Read(ref s_waiting) == 0)

@@ -11,10 +11,16 @@ namespace Quorate.Storage.Files;
 /// </remarks>
 internal sealed class DiskSpace
 {
-    /// <summary>The name of the reserve. Go etcd and earlier releases delete it as a temporary file.</summary>
+    /// <summary>
+    /// The name of the reserve file. Go etcd and earlier releases take it for a temporary file and delete it, so it does not
+    /// waste space after a switch to them.
+    /// </summary>
     public const string ReserveName = "db.tmp.reserve";
 
-    /// <summary>Free space below this number of bytes is low.</summary>
+    /// <summary>
+    /// With fewer free bytes than this, the disk counts as nearly full: the member builds up its reserve file and keeps its log
+    /// short.
+    /// </summary>
     public const long LowMark = 256L << 20;
 
     /// <summary>
@@ -152,7 +158,9 @@ internal sealed class DiskSpace
     /// </summary>
     public bool IsTight => _needsSpace || Spare < Volatile.Read(ref _size);
 
-    /// <summary>Whether a few small writes will succeed.</summary>
+    /// <summary>
+    /// Whether at least 256 KiB are free or in a reserve that the log can use, so that a few small writes will succeed.
+    /// </summary>
     public bool HasSomeSpace => Math.Max(Free, CoversLog ? Volatile.Read(ref _reserved) : 0) >= 4 * Portion;
 
     /// <summary>
@@ -254,7 +262,10 @@ internal sealed class DiskSpace
         return keeps;
     }
 
-    /// <summary>Records that the log has returned the space of its old segments.</summary>
+    /// <summary>
+    /// Records that the log has released its old segments, so that <c>IsFull</c> no longer counts on their space to refill the
+    /// reserve.
+    /// </summary>
     public void NoteLogReleased() => _expectsSegment = false;
 
     /// <summary>Runs an action that deletes files. On a full disk, their space goes to the reserve.</summary>
@@ -311,7 +322,7 @@ internal sealed class DiskSpace
         }
         catch (IOException)
         {
-            // Keep the last result.
+            // The free space cannot be measured at present, so keep the previous figures.
         }
     }
 
@@ -341,7 +352,10 @@ internal sealed class DiskSpace
         }
     }
 
-    /// <summary>Brings the reserve closer to its size. Returns false if it is complete, and throws if the disk is full.</summary>
+    /// <summary>
+    /// Grows the reserve file by one piece and returns true if it is below its target size. Otherwise trims it to <c>Ceiling</c>,
+    /// records that the shortage is over, and returns false. Throws if the disk is full.
+    /// </summary>
     private bool TryResize()
     {
         lock (_lock)
@@ -365,7 +379,10 @@ internal sealed class DiskSpace
         }
     }
 
-    /// <summary>Adds bytes to the reserve, as far as a margin stays free beyond them. Throws if the disk is full.</summary>
+    /// <summary>
+    /// Extends the reserve file by some bytes. It writes <paramref name="margin"/> more and gives those back, so that this much
+    /// stays free on the disk. Throws if the disk is full, but keeps what it has gained.
+    /// </summary>
     private void Grow(long bytes, int margin)
     {
         if (bytes <= 0)

@@ -45,7 +45,10 @@ public static class DurableDirectories
         return slash < 0 && root == 0 ? "." : path[..Math.Max(slash, root)];
     }
 
-    /// <summary>Returns false if this user may not open the parent directory.</summary>
+    /// <summary>
+    /// Syncs the directory that contains a path, which makes the path's name durable. Returns false if this user may not open
+    /// that directory.
+    /// </summary>
     private static bool TrySyncParent(this IFileSystem files, string path)
     {
         try

@@ -56,7 +56,7 @@ internal static partial class FileSync
         }
     }
 
-    /// <summary>Returns 0, or the number of the error.</summary>
+    /// <summary>Syncs a file with F_FULLFSYNC on macOS and with fsync elsewhere. Returns 0 on success, otherwise errno.</summary>
     private static int SyncOnUnix(SafeFileHandle handle)
     {
         bool isFull = OperatingSystem.IsMacOS();

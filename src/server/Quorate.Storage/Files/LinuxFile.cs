@@ -7,7 +7,7 @@ internal sealed class LinuxFile(string path, OpenMode mode) : LocalFile(path, Po
     {
         if (!Posix.TryAllocate(Handle, Path, length))
         {
-            // This file system cannot reserve space.
+            // This file system cannot reserve space, so only extend the file.
             base.Preallocate(length);
         }
     }

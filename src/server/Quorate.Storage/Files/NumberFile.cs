@@ -11,7 +11,9 @@ internal sealed class NumberFile(IFileSystem files, string path, Action<IOExcept
 {
     private const int MaxLength = 16 << 20;
 
-    /// <summary>Returns no numbers if the file is missing or damaged.</summary>
+    /// <summary>
+    /// Reads the numbers that were last written. Returns an empty array if the file is missing, unreadable or damaged.
+    /// </summary>
     public long[] Read()
     {
         try

@@ -89,7 +89,7 @@ internal sealed class PortableFile(string path, OpenMode mode) : LocalFile(path,
             }
             catch (IOException) when (mode == OpenMode.Create && File.Exists(path))
             {
-                // Somebody else has just created it.
+                // Another thread or process has just created the file, so simply open it below.
             }
         }
 

@@ -15,7 +15,10 @@ internal sealed class SpaceClaims
     /// </summary>
     private (long New, long Old) _applied;
 
-    /// <summary>Returns null if all claims would exceed the limit. Dispose the result when the change is applied.</summary>
+    /// <summary>
+    /// Claims disk space for a change. Returns null if this claim and the existing ones together would exceed the limit. Dispose
+    /// the result when the change is applied.
+    /// </summary>
     public IDisposable? TryAdd(long bytes, long limit)
     {
         lock (_lock)

@@ -23,10 +23,16 @@ internal sealed class SpaceWait
     private volatile string? _reason;
     private int _writers;
 
-    /// <summary>Waits for one <see cref="Interval"/>. Returns false if the write must fail, which is the default.</summary>
+    /// <summary>
+    /// The function that sleeps for one <see cref="Interval"/> between two attempts of a write. It returns false if the write
+    /// must fail instead of waiting. The default never waits.
+    /// </summary>
     public Func<bool> Pause { get; set; } = () => false;
 
-    /// <summary>Why the member is falling behind; null unless a write has been waiting for a second.</summary>
+    /// <summary>
+    /// The message that says that writes are waiting for disk space, with the system's error. It is null until a write has waited
+    /// for a second, and again once no such write waits.
+    /// </summary>
     public string? Reason => _reason;
 
     /// <summary>

@@ -15,7 +15,8 @@ namespace Quorate.Storage.Wal;
 public sealed class SnapshotFiles(IFileSystem files, string directory)
 {
     /// <summary>
-    /// The start of the name of a partly received database that outlasts a restart. Go etcd deletes it as a temporary file.
+    /// The prefix of the file name of a partly received database that is kept across restarts, so that its transfer can continue.
+    /// Go etcd deletes such a file as a temporary one.
     /// </summary>
     public const string StagedPrefix = "db.tmp.staged-";
 

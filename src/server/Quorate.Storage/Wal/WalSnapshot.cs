@@ -3,6 +3,9 @@ using Quorate.Raft;
 
 namespace Quorate.Storage.Wal;
 
-/// <summary>The record of a saved snapshot. etcd 3.4 writes no configuration into it.</summary>
+/// <summary>
+/// The record in the write-ahead log that says that a raft snapshot was saved at this index and term. The cluster's configuration
+/// is null in records of etcd 3.4, which does not write it.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct WalSnapshot(ulong Index, ulong Term, ConfState? ConfState);

@@ -27,7 +27,10 @@ internal static class WalSpace
         }
     }
 
-    /// <summary>Deletes all segments but the newest ones, which a restart needs. Only the log's thread may call it.</summary>
+    /// <summary>
+    /// If free space is low, deletes all segments except the newest <paramref name="needed"/>, from which a restart reads. They
+    /// all stay if <c>KeepsOldLog</c> is set. Only the log's thread may call it.
+    /// </summary>
     public static void Purge(IFileSystem files, string directory, int needed)
     {
         if (files is not ReservingFileSystem { Space: { IsLow: true } space })

@@ -73,10 +73,13 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The number of bytes written since the log was opened, headers and padding included.</summary>
     public long Written { get; private set; }
 
-    /// <summary>The number of locked segments.</summary>
+    /// <summary>The number of segments that a restart may still need. They are locked, so that no purge deletes them.</summary>
     public int SegmentCount => _segments.Count;
 
-    /// <summary>After a snapshot beyond this index, no restart needs the oldest locked segment. Any thread may read it.</summary>
+    /// <summary>
+    /// The first index of the second locked segment; the maximum value if there is only one. After a snapshot beyond this index,
+    /// no restart needs the oldest locked segment. Any thread may read it.
+    /// </summary>
     internal ulong SecondSegmentIndex => Volatile.Read(ref _secondSegment);
 
     private IFile Current => _segments[^1].File;
