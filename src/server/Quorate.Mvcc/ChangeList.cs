@@ -4,10 +4,10 @@ using Quorate.Mvcc.Indexing;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// The changes of one revision. A request can delete any number of keys, so a large deletion is stored as compact lists of
-/// <see cref="Tombstones"/> and not as one object per key.
+/// The changes of one revision. A request can delete any number of keys, so a large deletion is stored in a compact
+/// <see cref="TombstoneList"/> and not as one object per key.
 /// </summary>
-/// <param name="items">Each is a <see cref="Change"/> or a list of <see cref="Tombstones"/>.</param>
+/// <param name="items">Each is a <see cref="Change"/> or a <see cref="TombstoneList"/>.</param>
 /// <param name="count">The number of changes in them.</param>
 internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Change>
 {
@@ -22,7 +22,7 @@ internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Chan
         {
             int item = _starts is null ? index : Array.BinarySearch(_starts, index);
             (item, int within) = item >= 0 ? (item, 0) : (~item - 1, index - _starts![~item - 1]);
-            return items[item] as Change ?? new Change(((Tombstones)items[item])[within], null, 0);
+            return items[item] as Change ?? new Change(((TombstoneList)items[item])[within], null, 0);
         }
     }
 
@@ -56,7 +56,7 @@ internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Chan
         int[] starts = new int[items.Length];
         for (int index = 1; index < starts.Length; index++)
         {
-            starts[index] = starts[index - 1] + ((items[index - 1] as Tombstones)?.Count ?? 1);
+            starts[index] = starts[index - 1] + ((items[index - 1] as TombstoneList)?.Count ?? 1);
         }
 
         return starts;

@@ -1,6 +1,6 @@
 namespace Quorate.Mvcc;
 
-/// <summary>The public side of compaction. <see cref="Compactions"/> does the work.</summary>
+/// <summary>The public side of compaction. <see cref="CompactionQueue"/> does the work.</summary>
 public sealed partial class Keyspace
 {
     /// <summary>Raised on the applier thread before the history is compacted at a revision.</summary>

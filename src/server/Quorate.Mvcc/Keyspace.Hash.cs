@@ -52,7 +52,7 @@ public sealed partial class Keyspace
     internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
         ReaderView reading = BeginRead();
-        using var read = new OpenRead(OldStates, reading.View) { Holder = "hash", IsScanning = true };
+        using var read = new ReadStateHold(OldStates, reading.View) { Holder = "hash", IsScanning = true };
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);
         if (revision > 0 && known.HashRevision > 0)

@@ -81,16 +81,16 @@ public sealed partial class Keyspace
 
     private static IEnumerable<int> ReadTxnSteps(TxnRequest request, LazyResponse response, long compacted)
     {
-        OpenRead read = response.Read;
+        ReadStateHold read = response.Read;
         var message = (TxnResponse)response.Message;
         bool holds = true;
         foreach (Compare compare in request.Compare.TakeWhile(_ => holds))
         {
-            holds = Comparisons.HoldsWithoutKey(compare);
-            foreach (KeyEntry key in Comparisons.KeysOf(compare, read.Index))
+            holds = TxnComparisons.HoldsWithoutKey(compare);
+            foreach (KeyEntry key in TxnComparisons.KeysOf(compare, read.Index))
             {
                 if (key.TryGet(read.Revision, out Revision revision)
-                    && !(holds = Comparisons.Holds(compare, read.PartsOf(revision))))
+                    && !(holds = TxnComparisons.Holds(compare, read.PartsOf(revision))))
                 {
                     break;
                 }
@@ -114,6 +114,11 @@ public sealed partial class Keyspace
     }
 
     private LazyResponse ResponseOf(IMessage message, in ReaderView reading, bool followsWrite = false) => new(message,
-        new OpenRead(OldStates, reading.View) { Holder = "response", FollowsWrite = followsWrite, Leases = reading.State.Leases },
+        new ReadStateHold(OldStates, reading.View)
+        {
+            Holder = "response",
+            FollowsWrite = followsWrite,
+            Leases = reading.State.Leases,
+        },
         reading.State.PageCounts);
 }

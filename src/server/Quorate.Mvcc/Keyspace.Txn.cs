@@ -72,11 +72,11 @@ public sealed partial class Keyspace
         {
             return Index.Find(compare.Key.Span) is { IsLive: true } only
                 ? HoldsNow(compare, only)
-                : Comparisons.HoldsWithoutKey(compare);
+                : TxnComparisons.HoldsWithoutKey(compare);
         }
 
-        bool holds = Comparisons.HoldsWithoutKey(compare);
-        foreach (KeyEntry key in Comparisons.KeysOf(compare, Index.Working))
+        bool holds = TxnComparisons.HoldsWithoutKey(compare);
+        foreach (KeyEntry key in TxnComparisons.KeysOf(compare, Index.Working))
         {
             if (key.IsLive && !(holds = HoldsNow(compare, key)))
             {
@@ -92,14 +92,14 @@ public sealed partial class Keyspace
         if (compare.Target is not (Compare.Types.CompareTarget.Value or Compare.Types.CompareTarget.Lease))
         {
             // The index has these numbers. Reading the row could make all writes wait for the disk.
-            return Comparisons.Holds(compare,
+            return TxnComparisons.Holds(compare,
                 new RowParts { Created = key.Created, Modified = key.Newest.Main, Version = key.Version });
         }
 
         BackendView view = _backend.AcquireView();
         try
         {
-            return Comparisons.Holds(compare, RowCodec.Decode(RowFetcher.Fetch(view, key.Newest).Span));
+            return TxnComparisons.Holds(compare, RowCodec.Decode(RowFetcher.Fetch(view, key.Newest).Span));
         }
         finally
         {

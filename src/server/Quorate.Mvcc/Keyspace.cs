@@ -15,7 +15,7 @@ public sealed partial class Keyspace
 {
     private readonly Backend _backend;
     private readonly IKeyLeases _leases;
-    private readonly Compactions _compactions;
+    private readonly CompactionQueue _compactions;
     private StoreState _state;
 
     /// <param name="leases">The leases, already loaded from the database. The constructor attaches the keys to them.</param>
@@ -30,7 +30,7 @@ public sealed partial class Keyspace
         _changes = new RevisionWriter(backend);
         _backend = backend;
         _leases = leases;
-        _compactions = new Compactions(backend, heap, hash => CompactionHashed?.Invoke(hash));
+        _compactions = new CompactionQueue(backend, heap, hash => CompactionHashed?.Invoke(hash));
         OldStates = new StateReclaimer(() => BeginRead().View);
         _state = Load((key, lease) => leases.Attach(key.ToArray(), lease), makeRoom: null);
         _state.Leases = LeaseLookupOf(_state);

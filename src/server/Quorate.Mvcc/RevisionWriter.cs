@@ -13,7 +13,7 @@ internal sealed class RevisionWriter(Backend backend)
 
     /// <summary>
     /// Up to about this many bytes, each deleted key of a revision is copied into a change of its own. Further keys go into
-    /// <see cref="Tombstones"/>, which refer to the index instead. Those keep whole packed runs of the index in memory, which
+    /// a <see cref="TombstoneList"/>, which refers to the index instead. That keeps whole packed runs in memory, which
     /// does not pay for a few keys.
     /// </summary>
     private const int MaxCopiedBytes = 256 << 10;
@@ -21,7 +21,7 @@ internal sealed class RevisionWriter(Backend backend)
     private const int CopyOverhead = 200;
 
     private readonly List<object> _items = [];
-    private Tombstones? _open;
+    private TombstoneList? _open;
     private long _copiedBytes;
 
     /// <summary>The number of changes so far, which is the sub-revision of the next.</summary>
@@ -51,7 +51,7 @@ internal sealed class RevisionWriter(Backend backend)
         while (_open?.TryAdd(entry) != true)
         {
             Flush();
-            _open = new Tombstones(revision);
+            _open = new TombstoneList(revision);
         }
 
         Count++;

@@ -20,7 +20,7 @@ internal sealed class StoreState(KeyIndex index)
     private BackendView? _kept;
     private volatile TaskCompletionSource<bool>? _successor;
 
-    public Reading.PageCounts PageCounts { get; } = new();
+    public Reading.PagingCountCache PageCounts { get; } = new();
 
     public KeyIndex Index => index;
 

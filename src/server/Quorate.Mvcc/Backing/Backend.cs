@@ -202,7 +202,7 @@ public sealed partial class Backend : IDisposable
     }
 
     /// <summary>Adds the deletions of some keys to the bucket "key".</summary>
-    internal void PutRows(Tombstones keys, int firstSub)
+    internal void PutRows(TombstoneList keys, int firstSub)
     {
         _indexFiles?.AddRow(keys.KeyBytes, keys.Count);
         _current.AddRows(keys, firstSub);

@@ -54,7 +54,7 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     /// Returns a finder that speeds up reading many rows that are scattered over the file; null if the database has no rows. It
     /// finds only committed rows.
     /// </summary>
-    public StagedFinder? StagedFinder() => _rows is null ? null : new StagedFinder(committed, _rows);
+    public PrefetchingFinder? PrefetchingFinder() => _rows is null ? null : new PrefetchingFinder(committed, _rows);
 
     /// <summary>Finds the row of a revision. Returns false if a compaction has removed it.</summary>
     /// <param name="finder">A finder of this view; null to read a single row.</param>

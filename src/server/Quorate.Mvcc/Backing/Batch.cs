@@ -36,7 +36,7 @@ internal sealed class Batch
     private int _openSize;
     private PendingRow[] _rows = new PendingRow[64];
     private int _rowCount;
-    private Tombstones[] _deletions = new Tombstones[1];
+    private TombstoneList[] _deletions = new TombstoneList[1];
     private int _deletionCount;
 
     /// <summary>
@@ -48,7 +48,7 @@ internal sealed class Batch
     public bool HasMetadata { get; private set; }
 
     /// <summary>
-    /// Whether the batch contains lists of <see cref="Tombstones"/>, which keep parts of the key index in memory.
+    /// Whether the batch contains <see cref="TombstoneList"/> objects, which keep parts of the key index in memory.
     /// </summary>
     public bool HasLargeDeletion => _deletionCount > 0;
 
@@ -104,7 +104,7 @@ internal sealed class Batch
     }
 
     /// <summary>Adds a tombstone row for each key of a list. No key may be added to the list afterwards.</summary>
-    public void AddRows(Tombstones keys, int firstSub)
+    public void AddRows(TombstoneList keys, int firstSub)
     {
         int list = Add(ref _deletions, ref _deletionCount, keys);
         Add(ref _rows, ref _rowCount, new PendingRow(keys.Revision, firstSub + keys.Count - 1, ~list, keys.Count, 0, true));
@@ -260,7 +260,7 @@ internal sealed class Batch
         return (_openChunk, _openUsed - value.Length);
     }
 
-    /// <summary>A row, or the rows of a list of <see cref="Tombstones"/>.</summary>
+    /// <summary>A row, or the rows of a <see cref="TombstoneList"/>.</summary>
     /// <param name="Sub">The sub-revision. For a list, it is the sub-revision of the last row.</param>
     /// <param name="Chunk">
     /// The index of the chunk that has the row's bytes. For a list, it is the bitwise complement of the list's index in

@@ -12,7 +12,7 @@ internal sealed class KeyHistory(byte[] key)
 {
     /// <summary>
     /// The fixed memory overhead of a history in bytes: its three objects, its share of the tree and of a copy of the tree, and
-    /// its entries in <see cref="Tombstones"/> once it is deleted.
+    /// its entries in a <see cref="TombstoneList"/> once it is deleted.
     /// </summary>
     private const int BaseSize = 210;
 

@@ -17,7 +17,7 @@ internal sealed class PackedRun
     private const int BaseSize = 450;
 
     /// <summary>
-    /// The bytes that deleting a key adds: its tombstone, and its entry in <see cref="Tombstones"/> until the deletion is
+    /// The bytes that deleting a key adds: its tombstone, and its entry in a <see cref="TombstoneList"/> until the deletion is
     /// committed.
     /// </summary>
     private const int DeletionSize = sizeof(ulong) + sizeof(short);

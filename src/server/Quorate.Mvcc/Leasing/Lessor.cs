@@ -40,7 +40,7 @@ public sealed class Lessor : IKeyLeases
     private readonly TimeProvider _time;
     private readonly long _start;
     private Backend _backend;
-    private LeasedKeys _keys = new();
+    private LeasedKeyTable _keys = new();
 
     /// <summary>The number of keys with leases. It changes under the lock, and LeaseOf also reads it without the lock.</summary>
     private int _keyCount;
@@ -418,7 +418,7 @@ public sealed class Lessor : IKeyLeases
         lock (_lock)
         {
             _leases.Clear();
-            (_keys, _hasIgnoredKey) = (new LeasedKeys(), false);
+            (_keys, _hasIgnoredKey) = (new LeasedKeyTable(), false);
             _expiries.Clear();
             Load();
             Owners.KeepOnly(_leases.ContainsKey);

@@ -24,7 +24,8 @@ internal static class KeyRows
 
     /// <param name="revisions">The revision of each key that is read.</param>
     /// <param name="allocated">The size of the buffers that the rows refer to, in bytes.</param>
-    public static Row[] Build(OpenRead read, ReadOnlySpan<KeyEntry> keys, ReadOnlySpan<Revision> revisions, out int allocated)
+    public static Row[] Build(ReadStateHold read, ReadOnlySpan<KeyEntry> keys, ReadOnlySpan<Revision> revisions,
+        out int allocated)
     {
         var rows = new Row[revisions.Length];
         List<Revision>? changed = null;

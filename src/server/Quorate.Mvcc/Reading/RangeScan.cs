@@ -8,7 +8,7 @@ using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>Finds the keys of one range request, filters, sorts and counts them (spec 02 §3).</summary>
-internal sealed class RangeScan(OpenRead read, RangeRequest request, ReadPosition position, PageCounts pages)
+internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPosition position, PagingCountCache pages)
 {
     /// <summary>
     /// When values are compared, this many bytes count as one unit of a step's work, the same as visiting one key.

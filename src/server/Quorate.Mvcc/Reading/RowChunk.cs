@@ -28,7 +28,7 @@ internal sealed class RowChunk
     /// <summary>The following rows of the response.</summary>
     public RowChunk? Next { get; set; }
 
-    /// <summary>The rows in the present view of their <see cref="OpenRead"/>; null if they have to be looked up.</summary>
+    /// <summary>The rows in the present view of their <see cref="ReadStateHold"/>; null if they have to be looked up.</summary>
     public Row[]? Rows { get; set; }
 
     /// <summary>The next of the chunks whose rows the read has kept.</summary>

@@ -5,7 +5,7 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>A place in the rows of a range. A copy of it remembers the place.</summary>
 /// <param name="skipped">The rows of the first chunk that lie before the place.</param>
 /// <param name="count">The number of rows from there on.</param>
-internal struct RowCursor(OpenRead read, RowChunk? first, int skipped, long count)
+internal struct RowCursor(ReadStateHold read, RowChunk? first, int skipped, long count)
 {
     /// <summary>
     /// How many rows ahead the cursor prefetches into the processor's cache. Rows are stored by revision, so those of

@@ -29,7 +29,7 @@ internal static class RowFetcher
     public static Row[] Fetch(BackendView view, ReadOnlySpan<Revision> revisions)
     {
         var rows = new Row[revisions.Length];
-        if (!IsAscending(revisions) && view.StagedFinder() is { } staged)
+        if (!IsAscending(revisions) && view.PrefetchingFinder() is { } staged)
         {
             int[] order = OrderOf(revisions);
             for (int from = 0; from < order.Length; from += GroupSize)
@@ -54,11 +54,11 @@ internal static class RowFetcher
     /// overlap.
     /// </summary>
     /// <param name="group">Indexes of <paramref name="revisions"/> and <paramref name="rows"/>.</param>
-    private static void FetchGroup(BackendView view, StagedFinder finder, ReadOnlySpan<Revision> revisions,
+    private static void FetchGroup(BackendView view, PrefetchingFinder finder, ReadOnlySpan<Revision> revisions,
         ReadOnlySpan<int> group, Row[] rows)
     {
         Span<byte> key = stackalloc byte[RevisionKey.Length];
-        Span<StagedFinder.Place> places = stackalloc StagedFinder.Place[group.Length];
+        Span<PrefetchingFinder.Place> places = stackalloc PrefetchingFinder.Place[group.Length];
         for (int index = 0; index < group.Length; index++)
         {
             Revision revision = revisions[group[index]];
@@ -66,7 +66,7 @@ internal static class RowFetcher
             places[index] = finder.Locate(key);
         }
 
-        foreach (StagedFinder.Place place in places)
+        foreach (PrefetchingFinder.Place place in places)
         {
             finder.Prefetch(place);
         }

@@ -17,7 +17,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
 
     private const int PlacesPerCharge = 256;
 
-    private readonly OpenRead _read;
+    private readonly ReadStateHold _read;
     private readonly ReadPosition _position;
     private readonly SortTarget _target;
     private readonly bool _descends;
@@ -31,7 +31,7 @@ internal sealed class RowRanking : IComparer<RowRanking.Candidate>
     private long _comparedBytes;
 
     /// <param name="capacity">The number of keys to keep: those that come first in the sort order.</param>
-    public RowRanking(OpenRead read, ReadPosition position, SortTarget target, bool descends, long capacity)
+    public RowRanking(ReadStateHold read, ReadPosition position, SortTarget target, bool descends, long capacity)
     {
         _read = read;
         _position = position;

@@ -8,7 +8,7 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>
 /// The key-value pairs that a range has found, in the order of the response. It knows their size without holding them.
 /// </summary>
-internal sealed class RowSet(OpenRead read, bool keysOnly)
+internal sealed class RowSet(ReadStateHold read, bool keysOnly)
 {
     /// <summary>The memory overhead of one chunk in bytes.</summary>
     private const int ChunkSize = 128;

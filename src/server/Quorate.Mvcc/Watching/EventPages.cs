@@ -8,7 +8,7 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 internal sealed class EventPages : SharedEvents
 {
-    /// <summary>Each page is either a single <c>WatchEvent</c> or a list of <see cref="Tombstones"/>.</summary>
+    /// <summary>Each page is either a single <c>WatchEvent</c> or a <see cref="TombstoneList"/>.</summary>
     private readonly List<object> _pages = [];
 
     /// <summary>The index of each page's first event.</summary>
@@ -22,7 +22,7 @@ internal sealed class EventPages : SharedEvents
         get
         {
             int page = _starts.BinarySearch(index) is var found && found >= 0 ? found : ~found - 1;
-            return _pages[page] is Tombstones keys
+            return _pages[page] is TombstoneList keys
                 ? new WatchEvent(new Change(keys[index - _starts[page]], null, 0), keys.Revision) : (WatchEvent)_pages[page];
         }
     }
@@ -44,9 +44,10 @@ internal sealed class EventPages : SharedEvents
         if (change.Change.IsDelete && _last is { Change.IsDelete: true } && _last.Revision == change.Revision)
         {
             KeyEntry? found = keys?.Find(change.Change.Key);
-            while (_pages[^1] is not Tombstones page || !(found is { } key ? page.TryAdd(key) : page.TryAdd(change.Change.Key)))
+            while (_pages[^1] is not TombstoneList page
+                || !(found is { } key ? page.TryAdd(key) : page.TryAdd(change.Change.Key)))
             {
-                AddPage(new Tombstones(change.Revision));
+                AddPage(new TombstoneList(change.Revision));
             }
         }
         else

@@ -9,7 +9,7 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 internal sealed class PreviousPairs : IDisposable
 {
-    private readonly OpenRead _read;
+    private readonly ReadStateHold _read;
     private readonly long _compacted;
 
     /// <param name="firstRevision">The revision of the oldest event.</param>
@@ -28,7 +28,7 @@ internal sealed class PreviousPairs : IDisposable
         }
 
         _compacted = view.Compacted;
-        _read = new OpenRead(keyspace.OldStates, view) { Holder = "watch with previous values" };
+        _read = new ReadStateHold(keyspace.OldStates, view) { Holder = "watch with previous values" };
         _read.Require(new ReadPosition(Math.Max(firstRevision - 1, _compacted)));
         _read.Register(keyspace.OldStates);
     }

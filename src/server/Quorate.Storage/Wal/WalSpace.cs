@@ -28,8 +28,8 @@ internal static class WalSpace
     }
 
     /// <summary>
-    /// If free space is low, deletes all segments except the newest <paramref name="needed"/>, from which a restart reads. They
-    /// all stay if <c>KeepsOldLog</c> is set. Only the log's thread may call it.
+    /// If free space is low, deletes all segments except the newest <paramref name="needed"/>, from which a restart reads. It
+    /// keeps all segments if <c>KeepsOldLog</c> is set. Only the log's thread may call it.
     /// </summary>
     public static void Purge(IFileSystem files, string directory, int needed)
     {

@@ -13,7 +13,7 @@ namespace Quorate.Mvcc;
 /// removes them from the key index. Only the applier calls the methods.
 /// </summary>
 /// <param name="hashed">Called when the hash for a compaction is complete.</param>
-internal sealed class Compactions(Backend backend, HeapPlan heap, Action<KeyHash> hashed)
+internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<KeyHash> hashed)
 {
     private const int MaxHashes = 10;
 

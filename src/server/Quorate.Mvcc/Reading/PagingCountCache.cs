@@ -6,7 +6,7 @@ namespace Quorate.Mvcc.Reading;
 /// this cache, the time to list a range page by page would grow with the square of its length. The keys at a revision never
 /// change, so a cached count is never wrong. It is thread-safe.
 /// </summary>
-internal sealed class PageCounts
+internal sealed class PagingCountCache
 {
     /// <summary>The number of cached counts, and so of paginated lists that can profit at the same time.</summary>
     private const int Lists = 64;

@@ -7,7 +7,7 @@ using CompareTarget = Quorate.Protocol.Compare.Types.CompareTarget;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>The comparisons of transactions (spec 02 §5). One holds if it holds for each key of its range.</summary>
-internal static class Comparisons
+internal static class TxnComparisons
 {
     /// <summary>Returns the entries of the index that a comparison covers, including those of deleted keys.</summary>
     public static IEnumerable<KeyEntry> KeysOf(Compare compare, KeyIndexView index)

@@ -4,7 +4,7 @@ namespace Quorate.Storage.Bolt;
 /// Looks up scattered keys in three stages, each of which prefetches what the next one reads. If a caller takes a group of keys
 /// through one stage at a time, their cache misses overlap. It is only a shortcut: it may miss a key that the bucket has.
 /// </summary>
-internal sealed class StagedFinder(BoltReadTransaction transaction, BoltBucket bucket)
+internal sealed class PrefetchingFinder(BoltReadTransaction transaction, BoltBucket bucket)
 {
     private Page _branch;
 

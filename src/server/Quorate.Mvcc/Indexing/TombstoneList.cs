@@ -6,7 +6,7 @@ namespace Quorate.Mvcc.Indexing;
 /// the index, which takes two bytes for a packed key. Rows and events are created from it as they are read. One thread fills the
 /// list before others read it.
 /// </summary>
-internal sealed class Tombstones(long revision)
+internal sealed class TombstoneList(long revision)
 {
     /// <summary>
     /// For each key, its index in <see cref="_packed"/>, or the bitwise complement of its index in <see cref="_loose"/>.

@@ -9,7 +9,7 @@ namespace Quorate.Mvcc.Leasing;
 /// key that has moved to another lease, and a missing entry would let a key outlive its lease. The only exception is a revoked
 /// lease: it gives up its list at once, and its keys leave the table as they are deleted.
 /// </remarks>
-internal sealed class LeasedKeys
+internal sealed class LeasedKeyTable
 {
     /// <summary>
     /// The memory overhead of one attached key in bytes: the header of its array, its entry in the table, and its entry in the

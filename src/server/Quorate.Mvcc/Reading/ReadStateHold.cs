@@ -13,7 +13,7 @@ namespace Quorate.Mvcc.Reading;
 /// it reads, because rows never change and only a compaction removes them. After that it keeps the views that it has. The object
 /// takes over the duty to release the rows of the given state.
 /// </summary>
-internal sealed class OpenRead(StateReclaimer states, StateView reading) : StateHold
+internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : StateHold
 {
     /// <summary>The memory overhead in bytes of a read and of its encoder.</summary>
     private const int BaseSize = 1024;
