@@ -5,7 +5,7 @@ namespace Quorate.CommandLine;
 /// <summary>Parses a list in a single argument. It is a CSV record: double quotes protect commas (spec 07 §1).</summary>
 public static class CommaSeparated
 {
-    /// <summary>Returns the values.</summary>
+    /// <summary>Splits the text at the commas outside double quotes, and returns the values.</summary>
     /// <param name="fault">The error message in the wording of Go's tools; null if the list is valid.</param>
     /// <remarks>The parameter keeps the name under which it was released, because callers may use it.</remarks>
     public static IReadOnlyList<string> Parse(string text, out string? fault)

@@ -1,6 +1,6 @@
 namespace Quorate.CommandLine;
 
-/// <summary>The description of a command for the command line and the help texts.</summary>
+/// <summary>A command's words, flags and help texts, from which the parser and the help are built.</summary>
 /// <param name="Path">The words of the command, such as "member add".</param>
 /// <param name="Usage">The arguments, as shown in the help.</param>
 /// <param name="Example">A complete example of a command line.</param>

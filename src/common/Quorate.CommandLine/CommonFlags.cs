@@ -19,18 +19,20 @@ internal static class CommonFlags
     /// <inheritdoc cref="SimpleOrJson"/>
     public static readonly Flag<string> SimpleTableOrJson = OnlyFormats("simple", "table", "json");
 
-    /// <summary>Null for no limit.</summary>
+    /// <summary>The start of the period to show; null if the period is open at that side.</summary>
     public static readonly Flag<PastTime?> Since = Past("since",
         "Show only what happened since this time: an age such as 10m or -10m, or a time such as 2026-12-23T10:00Z")
         .Select(since => since?.Age == TimeSpan.Zero ? null : since);
 
-    /// <summary>Null for no limit.</summary>
+    /// <summary>The end of the period to show; null if the period is open at that side.</summary>
     public static readonly Flag<PastTime?> Until = Past("until", "Show only what happened up to this time, given as for --since");
 
     public static Flag<string> AnyFormat(params string[] formats) =>
         Flag.Text("write-out", "simple", $"Output format: {Flag.Enumerate(formats, "or")}", 'w').Suggest(formats);
 
-    /// <summary>The number of rows to show. 0 stands for the maximum.</summary>
+    /// <summary>
+    /// Declares --limit, the number of rows to show. The value 0 is read as the maximum, or as all rows if there is none.
+    /// </summary>
     public static Flag<int> Limit(int initial, string help, int? max = null) =>
         Flag.Unsigned("limit", initial, $"{help}; 0 for {(max is null ? "all" : $"the maximum, {max}")}")
             .Where(limit => max is null || limit <= max, $"must be at most {max}")

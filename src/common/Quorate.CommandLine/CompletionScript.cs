@@ -186,8 +186,11 @@ public static class CompletionScript
     private static string Known(IReadOnlyDictionary<string, string> words) =>
         string.Join(' ', words.Keys.SelectMany(path => path.Split(' ')).Where(word => word.Length > 0).Distinct());
 
-    /// <summary>Formats a line for each path, longer paths first.</summary>
-    /// <param name="without">"-" to leave out the empty path.</param>
+    /// <summary>
+    /// Formats the branches of a script's case statement: one for each sequence of command words, with the words that may follow
+    /// it. A sub-command precedes its group, so that the most specific pattern matches first.
+    /// </summary>
+    /// <param name="without">Any text that is not empty leaves out the branch for a line without command words.</param>
     private static string Cases(IReadOnlyDictionary<string, string> words, string without, Func<string, string> pattern,
         string line) =>
         string.Join('\n', words.Reverse().Where(each => without.Length == 0 || each.Key.Length > 0)

@@ -12,7 +12,7 @@ internal static class Flag
     public static Flag<string> Text(string name, string initial, string help, char shortName = '\0') =>
         new(new(name, Kind.Text, initial, help, shortName), flags => flags.Text(name));
 
-    /// <summary>One of some words. Shells complete them.</summary>
+    /// <summary>Declares a flag whose value must be one of the given words, which shells offer as completions.</summary>
     public static Flag<string> Choice(string name, string initial, IReadOnlyList<string> words, string help) =>
         Text(name, initial, help).Suggest(words).Where(words.Contains, $"must be {Enumerate(words, "or")}");
 
@@ -24,11 +24,11 @@ internal static class Flag
 
     public static Flag<long> Seconds(string name, long initial, string help) => Number(name, Kind.Seconds, initial, help);
 
-    /// <summary>A time to wait, of at most 24 days.</summary>
+    /// <summary>Declares a flag for a timeout or a delay. A value above 24 days is read as 24 days.</summary>
     public static Flag<TimeSpan> Duration(string name, string initial, string help) =>
         new(new(name, Kind.Duration, initial, help, '\0'), flags => flags.Duration(name));
 
-    /// <summary>A duration that may be years long.</summary>
+    /// <summary>Declares a flag for a duration that is not cut to 24 days, such as the lifetime of a certificate.</summary>
     public static Flag<TimeSpan> LongDuration(string name, string initial, string help) => new(Duration(name, initial, help),
         flags => Durations.TryParse(flags.Text(name), out TimeSpan value) ? value : default);
 

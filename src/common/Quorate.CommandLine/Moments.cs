@@ -78,7 +78,7 @@ internal static class Moments
     public static string Text(DateTimeOffset time) =>
         time.UtcDateTime.ToString("yyyy-MM-ddTHH:mm:ss.fffZ", s_culture).Replace(".000", "", StringComparison.Ordinal);
 
-    /// <summary>The same for milliseconds since 1970.</summary>
+    /// <summary>Prints a time that is given in milliseconds since 1970, in UTC.</summary>
     public static string Text(long time) => Text(DateTimeOffset.FromUnixTimeMilliseconds(time));
 
     private static CommandException NoTime(string flag, string text) =>
@@ -98,7 +98,10 @@ internal static class Moments
         return zone;
     }
 
-    /// <summary>Abbreviations such as CST have several meanings, so only those of the local zone are taken.</summary>
+    /// <summary>
+    /// Returns the time with its offset if the abbreviation is the one that the local zone uses at that time; otherwise null.
+    /// Other abbreviations are not accepted, because some, such as CST, have several meanings.
+    /// </summary>
     private static DateTimeOffset? InLocalZone(DateTime plain, string? name, TimeZoneInfo zone)
     {
         TimeSpan[] offsets = zone.IsAmbiguousTime(plain) ? zone.GetAmbiguousTimeOffsets(plain) : [zone.GetUtcOffset(plain)];

@@ -47,7 +47,7 @@ internal static partial class ProcessTree
         return found;
     }
 
-    /// <summary>Lists nothing if /proc is missing, or has the ids of another PID namespace.</summary>
+    /// <summary>Lists the IDs of all processes; none if /proc is missing, or has the IDs of another PID namespace.</summary>
     private static IEnumerable<int> ListAll() => new FileInfo("/proc/self").LinkTarget != $"{Environment.ProcessId}" ? []
         : Directory.GetDirectories("/proc").Select(path => Path.GetFileName(path)).Where(name => name.All(char.IsAsciiDigit))
             .Select(name => int.Parse(name, CultureInfo.InvariantCulture));

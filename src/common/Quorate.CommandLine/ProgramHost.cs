@@ -31,7 +31,10 @@ internal static class ProgramHost
         return RunAndReport(program);
     }
 
-    /// <summary>Any write to standard output or standard error can fail, for example if it goes to a full disk.</summary>
+    /// <summary>
+    /// Runs the program, and turns an unhandled I/O error, such as output to a full disk, into a message and exit code 1. Other
+    /// exceptions go to the process guard, if there is one, which logs them and exits.
+    /// </summary>
     private static int RunAndReport(Func<int> program)
     {
         try
@@ -50,11 +53,13 @@ internal static class ProgramHost
         }
     }
 
-    /// <summary>Text is UTF-8 and lines end with a line feed, as on other systems.</summary>
+    /// <summary>
+    /// Runs the program with its console set to UTF-8 and its lines ending in a line feed, as on other systems.
+    /// </summary>
     [SupportedOSPlatform("windows")]
     private static int RunOnWindows(Func<int> program, bool mayBeService)
     {
-        // The code pages belong to the console, which outlives the program.
+        // The code pages belong to the console, which outlives the program, so they are restored at the exit.
         var utf8 = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
         if (!Console.IsOutputRedirected || !Console.IsErrorRedirected)
         {

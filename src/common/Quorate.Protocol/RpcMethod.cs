@@ -106,7 +106,7 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         Tenants.LimitsReflection.Descriptor, Observing.CallsReflection.Descriptor, SpaceUse.SpaceReflection.Descriptor,
     ];
 
-    /// <summary>Whether learners serve it. Of ranges, they serve only serializable ones.</summary>
+    /// <summary>Whether a learner serves the method. For Range, a learner serves only serializable requests.</summary>
     public bool OnLearners { get; private init; }
 
     /// <summary>

@@ -10,7 +10,7 @@ namespace Quorate.Transport;
 /// </summary>
 internal sealed record Dialer
 {
-    /// <summary>The head start of each attempt (RFC 8305 §5).</summary>
+    /// <summary>How long a connection attempt runs before the next address is tried in parallel (RFC 8305 §5).</summary>
     public static readonly TimeSpan AttemptDelay = TimeSpan.FromMilliseconds(250);
 
     public static Dialer Default { get; } = new();

@@ -9,7 +9,9 @@ internal static class ContainerSize
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until the process ends.</summary>
+    /// <summary>
+    /// Checks the container's memory limit at intervals until the process ends, and reports changes to the runtime.
+    /// </summary>
     public static async Task FollowAsync()
     {
         for (string known = ReadLimits(); known.Length > 0;)

@@ -162,7 +162,10 @@ internal static class UtlProgram
         }
     }
 
-    /// <summary>The error for an unknown command is printed twice, like that for an unknown flag.</summary>
+    /// <summary>
+    /// Finds the command that the arguments name. For an unknown one, it prints the full error and throws its first line, so that
+    /// the error appears twice, like that for an unknown flag.
+    /// </summary>
     private static (UtlCommand? Command, IReadOnlyList<string> Group, IReadOnlyList<string> Others) Find(string[] arguments)
     {
         try

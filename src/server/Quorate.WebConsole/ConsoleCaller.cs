@@ -7,7 +7,9 @@ namespace Quorate.WebConsole;
 /// <param name="IsRootAsync">Whether the user may administer the cluster. The members still check each call.</param>
 internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Task<bool>> IsRootAsync)
 {
-    /// <summary>Only a member has several kinds of callers.</summary>
+    /// <summary>
+    /// Selects the queue for this caller's large requests. Only a member sets it, because etcdctl has just one user.
+    /// </summary>
     public CallerGroup Group { get; init; } = CallerGroup.Users;
 
     /// <summary>The flags with which etcdctl finds its credentials; null on a member, where the page logs in.</summary>

@@ -147,7 +147,7 @@ internal static class ConsoleRoutes
         return line.WrittenMemory;
     }
 
-    /// <param name="Queue">For a route that holds values, or large responses of members.</param>
+    /// <param name="Queue">Limits how many requests run at once, for a route that needs much memory; otherwise null.</param>
     private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, RouteQueue? Queue = null, bool Writes = false);
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);

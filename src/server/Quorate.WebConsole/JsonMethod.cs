@@ -36,7 +36,10 @@ internal sealed class JsonMethod(MethodDescriptor descriptor)
 
     public byte[] ToRequest(ReadOnlySpan<byte> json) => JsonToWire.Convert(json, descriptor.InputType);
 
-    /// <summary>Converts a response. One of a stream becomes a line that has it as its result.</summary>
+    /// <summary>
+    /// Converts an encoded response to JSON. For a stream, it is wrapped in <c>{"result":...}</c> and followed by a line feed, as
+    /// in the JSON gateway.
+    /// </summary>
     public ReadOnlyMemory<byte> ToJson(byte[] response)
     {
         var json = new ArrayBufferWriter<byte>();

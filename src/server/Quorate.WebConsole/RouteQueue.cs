@@ -2,7 +2,10 @@ using Grpc.Core;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Limits requests that hold megabytes in this process, because they are outside a member's memory budget.</summary>
+/// <summary>
+/// Limits how many of the console's large requests run at once. Each may hold megabytes, which a member's memory budget does not
+/// count.
+/// </summary>
 /// <param name="width">How many requests of each <see cref="CallerGroup"/> run at a time.</param>
 internal sealed class RouteQueue(int width)
 {

@@ -29,7 +29,10 @@ internal static class SessionRoute
         return session;
     }
 
-    /// <summary>Whether the best endpoint responds that it has no leader.</summary>
+    /// <summary>
+    /// Whether the endpoint that the client would call next reports that it has no leader. If it does, the other endpoints are
+    /// checked first, so that the client can switch to one that has a leader.
+    /// </summary>
     public static async Task<bool> LacksLeaderAsync(EtcdClient client, CancellationToken cancellation)
     {
         try

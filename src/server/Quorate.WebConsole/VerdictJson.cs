@@ -6,7 +6,10 @@ namespace Quorate.WebConsole;
 /// <summary>Converts a verdict to JSON. Ids are decimal texts, as in the JSON gateway.</summary>
 internal static class VerdictJson
 {
-    /// <summary>The form of /quorate/verdict, in which a member that only lags counts as up.</summary>
+    /// <summary>
+    /// Returns the JSON for /quorate/verdict. There a member counts as up unless it is down or has never started, so one that
+    /// only lags is up.
+    /// </summary>
     public static JsonObject Of(ClusterVerdict verdict) => Of(verdict, member =>
     {
         var json = new JsonObject

@@ -6,7 +6,7 @@ namespace Quorate.Diagnostics.SpaceUse;
 /// <summary>The figures of a <see cref="SpaceRow"/>, for adding up.</summary>
 internal readonly record struct SpaceTotals(long Keys, long LiveBytes, long HistoryRevisions, long HistoryBytes)
 {
-    /// <summary>About what the database needs for a revision besides its key and value.</summary>
+    /// <summary>The estimated bytes that the database needs for a revision besides its key and value.</summary>
     public const int RevisionOverhead = 64;
 
     public const int MaxNameBytes = 1024;

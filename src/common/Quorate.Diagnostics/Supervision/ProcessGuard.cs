@@ -18,10 +18,15 @@ internal sealed class ProcessGuard
     /// </summary>
     private const int TickMilliseconds = 500;
 
-    /// <summary>The time for writing the last line through the log.</summary>
+    /// <summary>
+    /// How many ticks the log gets to write the fatal error. After that, the guard ends the process without it.
+    /// </summary>
     private const int LogTicks = 5;
 
-    /// <summary>The time for an orderly stop, which may ask peers and wait for clients.</summary>
+    /// <summary>
+    /// How many ticks an orderly stop after a failure may take before the guard ends the process. Such a stop may have to ask
+    /// peers and wait for clients.
+    /// </summary>
     private const int StopTicks = 60;
 
     private readonly EtcdLog _log;

@@ -11,7 +11,10 @@ internal static class TimerCoalescing
     /// <summary>Each process has its own moment, so that the members on one host do not all pause together.</summary>
     private static readonly int s_phase = Random.Shared.Next(Second);
 
-    /// <summary>Changes a delay of a second or more by up to half a second. Delays in virtual time stay exact.</summary>
+    /// <summary>
+    /// Lengthens or shortens a delay by up to half a second, so that it ends at the moment of the second at which this process
+    /// wakes up. Delays below a second, and those on a clock other than the system's, stay exact.
+    /// </summary>
     public static TimeSpan Coalesce(this TimeProvider time, TimeSpan delay) =>
         time == TimeProvider.System ? EndOnSecond(Environment.TickCount64 + s_phase, delay) : delay;
 

@@ -6,7 +6,7 @@ namespace Quorate;
 /// <summary>Something in a cluster that needs attention.</summary>
 /// <param name="MemberId">The member that it is about; 0 if it is about the whole cluster.</param>
 /// <param name="Text">What is wrong and what to do. It is meant for people, and its wording may change.</param>
-/// <param name="Command">The command that the text leads to; null if there is none.</param>
+/// <param name="Command">The shell command that the text recommends; null if there is none.</param>
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
     /// <summary>

@@ -167,7 +167,10 @@ internal static class ConcernFinder
     private static bool IsPlain(string word) => word.Length > 0 && char.IsAsciiLetterOrDigit(word[0])
         && word.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '/');
 
-    /// <summary>Returns a member's name if it stands for no other one and cannot be read as an id; otherwise its id.</summary>
+    /// <summary>
+    /// Returns the argument for a member in a suggested command: its name if that is unique, safe in a shell, and cannot be taken
+    /// for a hexadecimal ID; otherwise its ID.
+    /// </summary>
     private static string Argument(ClusterVerdict cluster, MemberObservation member) =>
         IsPlain(member.Name) && !member.Name.All(char.IsAsciiHexDigit)
         && cluster.Members.Count(other => other.Name == member.Name) == 1

@@ -4,9 +4,10 @@ namespace Quorate.Protocol.Verdicts;
 internal static class FaultTolerance
 {
     /// <summary>
-    /// Returns the largest number of voters that can fail, whichever they are, without the cluster losing its ability to elect a
-    /// leader. A voter that is connected to n more voters than a quorum can still lead after n others have failed. If more than n
-    /// voters are that well connected, one of them is left after any n failures.
+    /// Returns how many more voters can fail, whichever they are, while the cluster can still elect a leader. A voter's margin is
+    /// the number of running voters that it has two-way contact with, itself included, minus the quorum. It can still lead after
+    /// that many others fail. The result is the largest n for which at least n + 1 voters have a margin of n or more, so that one
+    /// of them survives any n failures; 0 if there is no such n.
     /// </summary>
     public static int Of(ClusterVerdict cluster)
     {

@@ -1,6 +1,8 @@
 namespace Quorate.Protocol.Verdicts;
 
-/// <summary>More than half of all voters, reachable or not. Any two majorities have a voter in common.</summary>
+/// <summary>
+/// Computes the quorum: more than half of all voters, reachable or not. Any two quorums have a voter in common.
+/// </summary>
 internal static class Majority
 {
     public static int Of(int voters) => (voters / 2) + 1;

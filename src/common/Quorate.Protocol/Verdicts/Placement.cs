@@ -35,7 +35,10 @@ internal sealed class Placement(ClusterVerdict cluster)
     private IEnumerable<MemberObservation> VotersUp =>
         cluster.Members.Where(member => member is { IsLearner: false, IsUp: true });
 
-    /// <summary>Writes a time as flags take it, rounded up to seconds.</summary>
+    /// <summary>
+    /// Formats a duration in the syntax of flags, such as 2m30s. It is rounded up to seconds, which are left out from one hour
+    /// on.
+    /// </summary>
     public static string Text(TimeSpan time) => (long)Math.Ceiling(time.TotalSeconds) switch
     {
         < 60 and var seconds => $"{seconds}s",
@@ -43,7 +46,7 @@ internal sealed class Placement(ClusterVerdict cluster)
         var seconds => $"{seconds / 3600}h{seconds / 60 % 60}m",
     };
 
-    /// <summary>Returns one word for a table.</summary>
+    /// <summary>Returns the state of a spare for a table: "drained", "waiting" if it is ready for use, or "unfit".</summary>
     public static string StateOf(Spare spare) => spare switch
     {
         { Obstacle: Drained } => "drained",

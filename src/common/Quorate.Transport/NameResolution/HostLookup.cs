@@ -25,7 +25,10 @@ internal static class HostLookup
     public static Task<IPHostEntry> FindNameAsync(string address, CancellationToken cancellation) =>
         ShareAsync(s_reverse, address, Dns.GetHostEntry).WaitAsync(cancellation);
 
-    /// <summary>Where only one address of a name can be used, as for a listener, Go takes the first IPv4 address.</summary>
+    /// <summary>
+    /// Returns the first IPv4 address, or the first address if there is none. Go chooses in the same way where only one address
+    /// of a name can be used, as for a listener.
+    /// </summary>
     public static IPAddress PreferIPv4(IPAddress[] addresses) =>
         Array.Find(addresses, address => address.AddressFamily == AddressFamily.InterNetwork) ?? addresses[0];
 

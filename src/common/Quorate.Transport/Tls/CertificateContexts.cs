@@ -48,7 +48,10 @@ internal static class CertificateContexts
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "<IntermediateCertificates>k__BackingField")]
     private static extern ref ReadOnlyCollection<X509Certificate2> IntermediatesOf(SslStreamCertificateContext context);
 
-    /// <summary>On Windows, TLS works only with keys that were imported into a key store.</summary>
+    /// <summary>
+    /// On Windows, replaces the certificate by a copy that is loaded from PKCS #12, because TLS there works only with keys that
+    /// were imported into a key store. On other systems, returns it as it is.
+    /// </summary>
     private static X509Certificate2 ForThisSystem(X509Certificate2 certificate)
     {
         if (!OperatingSystem.IsWindows())

@@ -8,7 +8,7 @@ namespace Quorate.Tools.Du;
 /// <param name="format">simple, table or json.</param>
 internal sealed class DuOutput(SpaceResponse response, string format, bool isHex = false)
 {
-    /// <summary>A row of about 40 bytes, on pages that are half full.</summary>
+    /// <summary>The estimated space of a lease in the database: a row of about 40 bytes, on pages that are half full.</summary>
     private const int LeaseBytes = 80;
 
     public override string ToString()

@@ -58,7 +58,10 @@ internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAl
         }
     }
 
-    /// <summary>Prints the sum of a revision whose changes were not all shown.</summary>
+    /// <summary>
+    /// Ends the output for a revision. If some of its changes were left out, prints how many, and how many keys the revision has
+    /// created, updated and deleted.
+    /// </summary>
     public void EndRevision()
     {
         if (!isJson && !showsAll && Count > KeysOfRevision)

@@ -2,7 +2,9 @@ using Quorate.Admin.Undo;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>How the plans of an undo and an import differ.</summary>
+/// <summary>
+/// The wording and the one rule in which an undo and an import differ. Otherwise they share the code for plans.
+/// </summary>
 /// <param name="Command">The name of the command.</param>
 /// <param name="Source">Where the new values are, as in "made permanent, as in the file".</param>
 /// <param name="WhyNoLease">Why a key cannot keep its lease.</param>

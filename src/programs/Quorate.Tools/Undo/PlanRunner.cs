@@ -21,7 +21,9 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
 
     private bool IsDryRun => context.Flags.Get(DryRun);
 
-    /// <summary>Shows the steps, and keeps those that write.</summary>
+    /// <summary>
+    /// Prints the steps of a plan, and saves those that change a key for <c>ApplyAsync</c>. It writes nothing to the cluster.
+    /// </summary>
     public async Task PlanAsync(IAsyncEnumerable<UndoStep> steps)
     {
         await foreach (UndoStep step in steps.ConfigureAwait(false))

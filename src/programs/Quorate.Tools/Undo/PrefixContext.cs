@@ -4,15 +4,21 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>What a program gives to "changes", "undo", "export" and "import".</summary>
+/// <summary>
+/// The flags, arguments, streams and connection that etcdctl or etcdutl passes to the commands "changes", "undo", "export" and
+/// "import".
+/// </summary>
 /// <param name="Program">The name of the program, for the commands that are suggested.</param>
 internal sealed record PrefixContext(string Program, FlagSet Flags, IReadOnlyList<string> Arguments, Terminal Terminal,
     Func<Task<EtcdClient>> ConnectAsync)
 {
-    /// <summary>A large page of keys, or a first write after an election, may take this long.</summary>
+    /// <summary>
+    /// The default of --command-timeout. It is long because reading a large page of keys, or the first write after an election,
+    /// may take that long.
+    /// </summary>
     public const string CommandTimeout = "30s";
 
-    /// <summary>Null to read past revisions from the cluster.</summary>
+    /// <summary>The backup from which past revisions are read; null to read them from the cluster.</summary>
     public IBackupSource? Backup { get; init; }
 
     public bool IsJson => Flags.Get(CommonFlags.SimpleOrJson) == "json";

@@ -5,7 +5,9 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>The state that the flags of an undo name.</summary>
+/// <summary>
+/// The earlier state that the user has asked an undo to go back to, before it is looked up in the cluster or a backup.
+/// </summary>
 /// <param name="Moment">Has either a revision or a time.</param>
 /// <param name="Until">The last revision to undo; 0 for all.</param>
 /// <param name="Head">The cluster and its revision when the state was chosen.</param>

@@ -53,7 +53,10 @@ internal sealed class UndoCommand(PrefixContext context)
         _ => null,
     };
 
-    /// <summary>Returns the command that writes the same steps.</summary>
+    /// <summary>
+    /// Finds the state to go back to, prints the plan, and leaves its steps in the runner without writing them. Returns a command
+    /// line that names the plan's exact revisions, so that it applies the same plan later.
+    /// </summary>
     private async Task<string> PlanAsync(LivePrefix live, PlanRunner runner, CancellationToken cancellation)
     {
         var choice = new TargetChoice(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));

@@ -67,7 +67,7 @@ internal sealed class ConsoleServer : IDisposable
 
     public void Dispose() => _listener.Close();
 
-    /// <summary>HttpListener cannot choose a port itself.</summary>
+    /// <summary>Asks the system for a free port on the loopback address, because HttpListener cannot choose one itself.</summary>
     private static int FindFreePort()
     {
         using var probe = new TcpListener(IPAddress.Loopback, 0);
@@ -155,7 +155,10 @@ internal sealed class ConsoleServer : IDisposable
         return response.OutputStream.WriteAsync(body);
     }
 
-    /// <summary>Even with the token, other origins are refused, and so are names that DNS rebinding has pointed here.</summary>
+    /// <summary>
+    /// Whether a request has the token in its path, a loopback name as its host, and no foreign origin. The last two keep other
+    /// web sites out even if they know the token, including those that point their name here by DNS rebinding.
+    /// </summary>
     private bool IsAllowed(HttpListenerRequest request, string path) =>
         request.UserHostName?.Split(':')[0] is "127.0.0.1" or "localhost"
         && (request.Headers["Origin"] is not { } origin || origin == $"http://{request.UserHostName}")

@@ -5,8 +5,8 @@ using Quorate.Client.Connections;
 namespace Quorate.Etcdctl.Browser;
 
 /// <summary>
-/// Fetches what a member serves only over HTTP. It stays with one member while that responds, because the pages subtract
-/// consecutive values.
+/// Fetches what a member serves only over HTTP, such as its metrics. It stays with one member while that responds, because the
+/// pages compute rates from consecutive values, which must come from the same member.
 /// </summary>
 internal sealed class MemberDocuments(ClusterConnection client)
 {

@@ -44,7 +44,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <inheritdoc cref="ConnectionFlags.Endpoints"/>
     public IReadOnlyList<string> Endpoints => Connection.Endpoints;
 
-    /// <summary>Null without --cluster-secret.</summary>
+    /// <summary>The current content of the file that --cluster-secret names; null without that flag.</summary>
     public ClusterSecret? Secret => Connection.Secret?.Read();
 
     /// <summary>The web proxies from the environment. With --debug, prints a message when one is used.</summary>

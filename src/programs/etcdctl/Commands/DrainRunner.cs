@@ -9,7 +9,10 @@ using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>Repeats a drain at all voters, since any of them may lead next, until the leader lets the host go.</summary>
+/// <summary>
+/// Runs "member drain", which prepares a member's host for being shut down. It repeats the request until the leader reports that
+/// the drain is done, and sends it to all voters, because any of them may be the next leader.
+/// </summary>
 internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDisposable
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
@@ -50,7 +53,10 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
 
     public ValueTask DisposeAsync() => _direct.DisposeAsync();
 
-    /// <summary>A successor that has started from a snapshot does not know earlier tokens, so it needs a login.</summary>
+    /// <summary>
+    /// Creates connections that log in at each member. A spare that has replaced a voter starts from a snapshot, so it does not
+    /// know the tokens that were issued before.
+    /// </summary>
     private static DirectCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
 
     /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>

@@ -7,7 +7,7 @@ using Quorate.Tools.Du;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "du".</summary>
+/// <summary>The command "du": shows which prefixes and keys take the most space in a running cluster's database.</summary>
 internal static class DuCommand
 {
     public static readonly CtlCommand Command = new("du", "[options] [prefix]",

@@ -10,7 +10,7 @@ using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "export".</summary>
+/// <summary>The command "export": writes the keys with a prefix to a JSON file that "import" can read.</summary>
 internal static class ExportCommand
 {
     private static readonly Flag<long> s_revision = Flag.Unsigned("rev", 0, "Revision to export; 0 means the latest one");
@@ -53,7 +53,8 @@ internal static class ExportCommand
         writer.End();
         file?.Commit();
 
-        // With "kubectl exec -t POD -- etcdctl export > FILE", everything that the terminal shows becomes the file.
+        // Leave out the summary if it would end up in the exported file. With "kubectl exec -t POD -- etcdctl export > FILE",
+        // both output streams go to one terminal, and everything that it shows becomes the file.
         if (!(context.Terminal.MergesStreams && path is "-" or "/dev/stdout"))
         {
             await context.Terminal.Error.WriteLineAsync($"{new ExportSummary(writer.Count, revision, writer.Leased)}")

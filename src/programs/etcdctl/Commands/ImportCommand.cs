@@ -8,7 +8,9 @@ using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "import".</summary>
+/// <summary>
+/// The command "import": writes the keys of an exported file to the cluster, after showing a plan of the changes.
+/// </summary>
 internal static class ImportCommand
 {
     private static readonly Flag<ByteString?> s_prefix =
@@ -70,7 +72,9 @@ internal static class ImportCommand
             $"{PlanOutput.Keys(changed)} changed after revision {revision}, and had to be skipped");
     }
 
-    /// <summary>An empty prefix is refused, because it is often a variable that is not set.</summary>
+    /// <summary>
+    /// Declares a flag for a key prefix. An empty value is refused, because it often comes from a shell variable that is not set.
+    /// </summary>
     private static Flag<ByteString?> PrefixFlag(string name, string help) => Flag.Text(name, "", help)
         .Where(text => text.Length > 0, "must not be empty")
         .Select(text => text.Length == 0 ? null : ByteString.CopyFrom(GoText.ToBytes(text)));
@@ -99,7 +103,11 @@ internal static class ImportCommand
         }
     }
 
-    /// <summary>Returns the revision of the plan.</summary>
+    /// <summary>
+    /// Compares the file with the cluster, prints the resulting plan, and leaves its steps in the runner without writing them.
+    /// Returns the value for --plan-revision with which the same plan can be applied later: the revision that the user has given,
+    /// or else the cluster's current one.
+    /// </summary>
     private static async Task<long> PlanAsync(LivePrefix live, ImportPlanner planner, PlanRunner runner, long? earlier)
     {
         long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;

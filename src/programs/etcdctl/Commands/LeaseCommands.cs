@@ -235,7 +235,10 @@ internal static class LeaseCommands
         }
     }
 
-    /// <summary>Waits for a member that can renew the lease. Its response has the TTL, which the keeper needs.</summary>
+    /// <summary>
+    /// Renews the lease once, and retries until a member can do that. The response has the TTL, from which the interval of the
+    /// later renewals follows.
+    /// </summary>
     private static async Task<LeaseKeepAliveResponse> RenewFirstAsync(EtcdClient client, long id)
     {
         var backoff = new Backoff(client.Options.TimeProvider);

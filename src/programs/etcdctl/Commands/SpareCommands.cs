@@ -48,7 +48,10 @@ internal static class SpareCommands
     private static Task<int> ResumeAsync(CtlContext context) => context.Arguments.Count == 0 ? StoreAsync(context, end: null)
         : throw CommandException.BadArguments("member resume-spares takes no arguments");
 
-    /// <summary>The new pause is added before the earlier ones are deleted, so that there is no gap.</summary>
+    /// <summary>
+    /// Pauses the automatic replacement of voters by spares until a time, or resumes it if that is null. A pause is stored as a
+    /// role. The new one is added before the earlier ones are deleted, so that the spares cannot act in between.
+    /// </summary>
     private static async Task<int> StoreAsync(CtlContext context, DateTimeOffset? end)
     {
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);

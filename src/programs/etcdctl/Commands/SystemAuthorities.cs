@@ -4,14 +4,16 @@ using System.Security.Cryptography.X509Certificates;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
-/// On Linux, .NET parses all of the system's authorities before it builds its first certificate chain, even if they are not
-/// trusted for it. That takes longer than the rest of a command.
+/// Keeps .NET from loading the system's CA certificates. On Linux, it parses all of them before it builds its first certificate
+/// chain, even if they are not trusted for that chain. That takes longer than the rest of a command.
 /// </summary>
 internal static partial class SystemAuthorities
 {
     private static readonly string[] s_variables = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
-    /// <summary>Lets .NET load an empty list instead. The process cannot rely on the system's authorities afterwards.</summary>
+    /// <summary>
+    /// Makes .NET load an empty list of system CAs. The process cannot verify certificates against them afterwards.
+    /// </summary>
     public static void Skip()
     {
         if (!OperatingSystem.IsLinux())

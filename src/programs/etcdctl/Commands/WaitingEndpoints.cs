@@ -20,7 +20,7 @@ internal sealed class WaitingEndpoints(CtlContext context)
     /// </summary>
     private static readonly TimeSpan s_foundingTime = TimeSpan.FromSeconds(15);
 
-    /// <summary>Asks at every address of every endpoint.</summary>
+    /// <summary>Asks every address of every endpoint whether it is a member that waits to join a cluster.</summary>
     public async Task<Answer[]> AskAllAsync()
     {
         string[] targets = [.. (await context.TargetsAsync().ConfigureAwait(false)).Where(target => target.Trim().Length > 0)];

@@ -44,7 +44,10 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
     private Task<ClusterVerdict?> JudgeAsync(string endpoint) =>
         TryAsync<ClusterVerdict?>(endpoint, async client => await client.GetVerdictAsync().ConfigureAwait(false), _ => null);
 
-    /// <summary>Returns the error, if any. A member checks the header "hasleader" before the permissions.</summary>
+    /// <summary>
+    /// Makes a call that requires a leader, and returns its error, if any. That reveals a missing leader even without a login,
+    /// because a member checks the header "hasleader" before the permissions.
+    /// </summary>
     private Task<Exception?> RequireLeaderAsync(string endpoint) => TryAsync<Exception?>(endpoint, async client =>
     {
         // The call only reads, but isRead is false so that the client makes one attempt and does not retry.

@@ -2,7 +2,9 @@ using Quorate.Admin.Observing;
 
 namespace Quorate.Etcdctl.Observing;
 
-/// <summary>The views of "top" that show the present instead of a window.</summary>
+/// <summary>
+/// The views of "top" that show what callers hold and which calls run right now, and not the load over a period.
+/// </summary>
 internal static class HeldViews
 {
     public static TopView OfHolders(TopReport report) => new("What callers hold now:", HeldReport.HolderTitles,

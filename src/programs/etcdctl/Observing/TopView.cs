@@ -6,7 +6,7 @@ namespace Quorate.Etcdctl.Observing;
 /// <param name="Notes">What these rows do not cover.</param>
 internal sealed record TopView(string Summary, string[] Titles, TopView.Row[] Rows, string[] Notes)
 {
-    /// <summary>What stands out in the other views.</summary>
+    /// <summary>Lines that point out notable results of the other views, such as the hottest key.</summary>
     public string[] Highlights { get; init; } = [];
 
     /// <param name="WriteFields">Writes the fields of its JSON object.</param>

@@ -16,7 +16,9 @@ internal sealed class Signals : IDisposable
 
     public CancellationToken Token => _received.Token;
 
-    /// <summary>Whether later signals are ignored too. Otherwise a child process could outlive its lock.</summary>
+    /// <summary>
+    /// Whether later signals leave the process running too. "lock" needs that, or its child process could outlive the lock.
+    /// </summary>
     public bool SwallowsAll { get; init; }
 
     public void Dispose()

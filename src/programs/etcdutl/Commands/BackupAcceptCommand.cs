@@ -5,7 +5,10 @@ using Quorate.CommandLine;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup accept: the operator's consent that the newest history replaces those before it.</summary>
+/// <summary>
+/// The command "backup accept". A backup begins a new history when its cluster is restored or replaced. This command records that
+/// the new history replaces the earlier ones, so that --keep may delete those when they expire.
+/// </summary>
 internal static class BackupAcceptCommand
 {
     public static int Run(UtlContext context)

@@ -3,7 +3,9 @@ using Quorate.CommandLine;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup extract: one file of a backup, such as a base snapshot for "snapshot restore".</summary>
+/// <summary>
+/// The command "backup extract": copies one file out of a backup, such as a base snapshot for "snapshot restore".
+/// </summary>
 internal static class BackupExtractCommand
 {
     public static int Run(UtlContext context)

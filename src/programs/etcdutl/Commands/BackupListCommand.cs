@@ -5,7 +5,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup list: what can be restored.</summary>
+/// <summary>The command "backup list": shows the revisions and times to which a backup can be restored.</summary>
 internal static class BackupListCommand
 {
     public static int Run(UtlContext context)

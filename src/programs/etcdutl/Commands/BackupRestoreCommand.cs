@@ -7,7 +7,10 @@ using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup restore: the data directory of a member of a new cluster, with the keys of one moment.</summary>
+/// <summary>
+/// The command "backup restore": creates the data directory for a member of a new cluster, with the keys that the backup has for
+/// a given revision or time.
+/// </summary>
 internal static class BackupRestoreCommand
 {
     private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",

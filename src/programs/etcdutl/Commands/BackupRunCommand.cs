@@ -12,7 +12,7 @@ using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup run: follows a cluster until a signal ends it.</summary>
+/// <summary>The command "backup run": continuously copies a cluster's changes to a backup, until a signal ends it.</summary>
 internal static class BackupRunCommand
 {
     private static readonly Flag<string> s_to = Flag.Text("to", "", "Folder or s3://bucket/prefix for the backup (required)")
@@ -38,8 +38,8 @@ internal static class BackupRunCommand
 
     public static int Run(UtlContext context) => RunAsync(context).GetAwaiter().GetResult();
 
-    /// <summary>A duration as Go writes it, and also in days: 7d, 1d12h.</summary>
-    /// <exception cref="CommandException">It is none, or not more than 0.</exception>
+    /// <summary>Parses the value of a flag as a duration in Go's format, which may also have days: 7d, 1d12h.</summary>
+    /// <exception cref="CommandException">The text is not a duration, or is not positive.</exception>
     internal static TimeSpan ParseDays(string name, string text) =>
         Durations.TryParse(text, out TimeSpan duration) && duration > TimeSpan.Zero ? duration
         : throw CommandException.BadArguments($"--{name} must be a time such as 7d or 36h, not {GoText.Quote(text)}");

@@ -4,7 +4,9 @@ using Quorate.Mvcc;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>hashkv: the hash of a file's history. The file stays as it is (spec 07 §12.2).</summary>
+/// <summary>
+/// The command "hashkv": prints the hash of the keys' revisions in a database file, without changing the file (spec 07 §12.2).
+/// </summary>
 internal static class HashKvCommand
 {
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,

@@ -18,7 +18,7 @@ namespace Quorate.Etcdutl.Commands;
 internal static class MetricsServer
 {
     /// <param name="address">Host and port, with or without "http://". ":9379" means all interfaces, "9379" loopback.</param>
-    /// <exception cref="CommandException">It is no address, or cannot be listened on.</exception>
+    /// <exception cref="CommandException">The address is invalid, or cannot be listened on.</exception>
     public static async Task<IAsyncDisposable> StartAsync(string address, MetricRegistry metrics)
     {
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());

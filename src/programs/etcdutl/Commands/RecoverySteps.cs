@@ -94,7 +94,10 @@ internal sealed class RecoverySteps(SurvivingMembers survivors, NewAddresses add
         return "  " + ShellCommand.Format(["etcdctl", "member", .. words, Wait, .. target]);
     }
 
-    /// <summary>A member can listen only on addresses. For a host name, it listens on all addresses of its host.</summary>
+    /// <summary>
+    /// Derives a member's listen URLs from its advertised ones. It can listen only on IP addresses, so "localhost" becomes
+    /// 127.0.0.1, and any other host name becomes all addresses of the host.
+    /// </summary>
     private static string ListenUrls(IReadOnlyList<string> advertised)
     {
         EtcdUrl[] urls = [.. advertised.Select(EtcdUrl.Parse).Select(url => url.Host == "localhost" && !url.IsUnix

@@ -32,7 +32,10 @@ internal static class StoreFlags
     /// <summary>The store at a location, for a command with the flags of <see cref="Add"/>.</summary>
     public static IBackupStore Open(FlagSet flags, string location) => Read(flags, location).Open();
 
-    /// <summary>The store at a location, not yet claimed, for a command with the flags of <see cref="AddForWriting"/>.</summary>
+    /// <summary>
+    /// Opens the store at a location for a command with the flags of <see cref="AddForWriting"/>. That does not yet keep other
+    /// writers out.
+    /// </summary>
     public static IBackupStore OpenForWriting(FlagSet flags, string location) => (Read(flags, location) with
     {
         Compresses = flags.Get(s_compression) == "gzip",

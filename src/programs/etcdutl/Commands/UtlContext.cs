@@ -3,7 +3,7 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>What a command was given.</summary>
+/// <summary>The parsed flags and arguments of a command of etcdutl, and the methods that print its result.</summary>
 internal sealed record UtlContext(FlagSet Flags, IReadOnlyList<string> Arguments)
 {
     public static readonly Flag<TimeSpan> LockTimeout = Flag.Duration("timeout", "10s",

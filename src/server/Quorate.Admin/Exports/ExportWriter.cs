@@ -10,10 +10,10 @@ namespace Quorate.Admin.Exports;
 /// Writes the file of an export: JSON with one line for each key, and one for each line of a value. It has no revisions or lease
 /// IDs, so the same data gives the same file. It is valid JSON only after <see cref="End"/>.
 /// </summary>
-/// <param name="isAscii">Whether all other characters are escaped.</param>
+/// <param name="isAscii">Whether to escape all characters outside ASCII.</param>
 internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool isAscii)
 {
-    /// <summary>Begins the tag characters and variation selectors from U+E0000, which are invisible.</summary>
+    /// <summary>The high surrogate of the invisible tag characters and variation selectors, which begin at U+E0000.</summary>
     private const char TagSurrogate = '\udb40';
 
     private static readonly SearchValues<byte> s_binary = SearchValues.Create(

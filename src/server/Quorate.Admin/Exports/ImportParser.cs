@@ -67,7 +67,10 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
         }
     }
 
-    /// <summary>The summary may also precede the JSON, if standard output took a slower way into the file.</summary>
+    /// <summary>
+    /// Skips the warnings and prompts of etcdctl, and the one summary line of "export". The summary is printed last, but may
+    /// precede the JSON in the file, because standard error and standard output can arrive out of order.
+    /// </summary>
     private void SkipMessages()
     {
         while (json.SkipMessage(line => IsWarningOrPrompt(line) || (_summary is null && ExportSummary.Parse(line) is not null))
@@ -242,7 +245,7 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
         _ => throw json.Invalid($"\"{name}\" must be true or false"),
     };
 
-    /// <summary>The JSON gateway writes numbers as strings.</summary>
+    /// <summary>Reads an integer. It may also be in quotes, because the JSON gateway writes numbers as strings.</summary>
     private long ReadNumber(string name) => json.Next() is JsonTokenType.Number or JsonTokenType.String
         && long.TryParse(json.Text, NumberStyles.Float, CultureInfo.InvariantCulture, out long number) ? number
         : throw json.Invalid($"\"{name}\" must be an integer");

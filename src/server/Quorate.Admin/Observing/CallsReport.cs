@@ -21,7 +21,10 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
 
     public bool IsAboutSlowCalls => request.Kinds is [Kind.Slow];
 
-    /// <summary>For slow calls, the slow disks and links in the cluster's verdict, and then its faults.</summary>
+    /// <summary>
+    /// Likely causes of slow calls: the cluster's slow disks and links, followed by its other faults. Empty unless only slow
+    /// calls were requested.
+    /// </summary>
     public IReadOnlyList<string> Causes { get; private init; } = [];
 
     /// <exception cref="EtcdException">No member responds.</exception>
@@ -37,7 +40,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         };
     }
 
-    /// <summary>Returns the kinds for a request; null if a name is unknown.</summary>
+    /// <summary>Converts names of kinds of calls, or the single word "all", to the kinds; null if a name is unknown.</summary>
     public static Kind[]? ParseKinds(IReadOnlyList<string> names)
     {
         Kind[] kinds = names is ["all"] ? Enum.GetValues<Kind>()[1..]
@@ -93,7 +96,10 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         }
     }
 
-    /// <summary>Without this, readers would take the last listed call for the cause of the key's present state.</summary>
+    /// <summary>
+    /// Returns a note if the requested key's latest change is not among the recorded calls; otherwise null. Without it, readers
+    /// would take the last listed call for the cause of the key's present state.
+    /// </summary>
     private string? FindUnrecordedChange()
     {
         CallListResponse? latest = _responses.Select(each => each.Response).Where(each => each.HasModRevision)
@@ -120,7 +126,10 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
             Records.Where(each => each.Call.Keys.Any(matches)).Select(each => each.Call.Revision).DefaultIfEmpty().Max();
     }
 
-    /// <summary>Any fault of a member can slow the cluster down, because the quorum must then wait for the others.</summary>
+    /// <summary>
+    /// Describes the cluster's slow disks and links, and then all its faults. A fault of any member can slow calls down, because
+    /// the quorum must then wait for the remaining members.
+    /// </summary>
     private static async Task<string[]> FindCausesAsync(EtcdClient client, CancellationToken cancellation)
     {
         try

@@ -2,7 +2,9 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.Admin.Observing;
 
-/// <summary>Merges what the callers hold at all members.</summary>
+/// <summary>
+/// Adds up each caller's connections, calls, streams, leases and watchers over all members, and lists the running calls.
+/// </summary>
 /// <param name="members">The members that have responded. Those of Quorate 0.4.0 have sent nothing about this.</param>
 internal sealed class HeldReport(IReadOnlyList<(string Member, HeldResources? Held)> members)
 {
@@ -18,14 +20,20 @@ internal sealed class HeldReport(IReadOnlyList<(string Member, HeldResources? He
 
     public static readonly string[] CallTitles = ["Age", "Member", "User", "Address", "Method", "Key"];
 
-    /// <summary>Ordinary clients, and the command itself, hold fewer things of each kind.</summary>
+    /// <summary>
+    /// A caller is highlighted only if it holds at least this many resources of one kind, or a lagging watcher. Ordinary clients,
+    /// and the command itself, hold fewer.
+    /// </summary>
     private const int Many = 20;
 
     private const int LongMilliseconds = 1000;
 
     private readonly HeldResources[] _reports = [.. members.Select(each => each.Held).OfType<HeldResources>()];
 
-    /// <summary>Ranked by their largest share of any figure.</summary>
+    /// <summary>
+    /// The callers with their totals. Each is ranked by the kind of resource of which it holds the largest share, such as 90% of
+    /// all watchers.
+    /// </summary>
     public Holder[] Holders => field ??= Rank([.. _reports.SelectMany(each => each.Holders)
         .GroupBy(each => (each.User, each.Host), (caller, same) => new Holder
         {
@@ -39,7 +47,9 @@ internal sealed class HeldReport(IReadOnlyList<(string Member, HeldResources? He
             LaggingWatchers = same.Sum(each => each.LaggingWatchers),
         })]);
 
-    /// <summary>The oldest first. The report's own calls, which reach a member at several URLs, are left out.</summary>
+    /// <summary>
+    /// The running calls, oldest first. Recent calls of CallLoad are left out, because this report makes them itself.
+    /// </summary>
     public (string Member, RunningCall Call)[] Calls => field ??=
     [
         .. members.SelectMany(each => each.Held?.Calls ?? [], (each, call) => (each.Member, call))

@@ -77,7 +77,7 @@ internal static class MemberSurvey
         }
     }
 
-    /// <summary>An endpoint may lack its scheme.</summary>
+    /// <summary>Whether a URL, which may lack its scheme, is one of a member's client URLs.</summary>
     private static bool Has(Member member, string url) =>
         member.ClientURLs.Any(each => each == url || each.EndsWith($"://{url}", StringComparison.Ordinal));
 

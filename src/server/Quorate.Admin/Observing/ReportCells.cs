@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Admin.Observing;
 
-/// <summary>What the outputs of "top" and "calls" share.</summary>
+/// <summary>Formats the callers, keys, numbers and notes that appear in the reports of both "top" and "calls".</summary>
 internal static class ReportCells
 {
     public const string None = "-";

@@ -119,7 +119,10 @@ internal static class SpaceReader
         return response;
     }
 
-    /// <summary>Changes the request if its revision is compacted, or if the page is too large.</summary>
+    /// <summary>
+    /// Reads a page of keys. If the revision is compacted, it retries at the current one, and if the page is too large or too
+    /// slow, with fewer keys. It changes the caller's request to do so.
+    /// </summary>
     private static async Task<RangeResponse> ReadPageAsync(EtcdClient client, RangeRequest request,
         CancellationToken cancellation)
     {

@@ -91,7 +91,10 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         group (each.Load, response.DurationMs) by (each.Key, each.IsTruncated) into same
         select new TopRow { Prefix = same.Key.Key, IsTruncated = same.Key.IsTruncated, Loads = [.. same] });
 
-    /// <summary>Names what stands out in the views other than the load by caller, so that one look finds it.</summary>
+    /// <summary>
+    /// Returns lines that name the hottest key, the caller with the most failed compare-and-swaps, and notable holders of
+    /// resources, so that the operator need not open every view to find them.
+    /// </summary>
     public IEnumerable<string> Highlights(bool isHex)
     {
         if (ByKey().MaxBy(row => row.Rate(load => load.Calls)) is { } key

@@ -11,7 +11,7 @@ internal sealed class TopRow
     public static readonly string[] Titles =
         ["Calls/s", "Writes/s", "Errors/s", "In/s", "Out/s", "Time/s", "Watchers", "Conflicts/s"];
 
-    /// <summary>The user or the member; for a part, the method.</summary>
+    /// <summary>The name of the user or the member. In a row of <c>Parts</c>, it is the name of the method.</summary>
     public string Name { get; init; } = "";
 
     public string Host { get; init; } = "";

@@ -1,8 +1,8 @@
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Recognizes the keys of a Kubernetes API server. Each of them is written in its own revision, and is deleted only after all
-/// puts. The other keys of the same plan need neither.
+/// Recognizes the keys of a Kubernetes API server, which a plan treats specially. Each is written in its own revision, so that a
+/// resumed watch misses none, and is deleted only after all puts, so that no object refers to a deleted owner.
 /// </summary>
 internal static class KubernetesObjects
 {
@@ -12,7 +12,10 @@ internal static class KubernetesObjects
 
     public const string Warning = "These keys belong to Kubernetes. " + Advice;
 
-    /// <summary>An API server with another --etcd-prefix than /registry can be recognized only by its values.</summary>
+    /// <summary>
+    /// Whether a step concerns a Kubernetes object, judging by the key prefix /registry or by the value. An API server with
+    /// another --etcd-prefix can be recognized only by its values.
+    /// </summary>
     public static bool Contain(UndoStep step) =>
         step.Key.Span.StartsWith("/registry/"u8) || IsStoredObject((step.Then ?? step.Now)!.Value.Span);
 

@@ -34,7 +34,8 @@ internal sealed class PairFile : IDisposable
         _file.ReadExactly(MemoryMarshal.AsBytes(header));
         if (header[1] > HugeValueBytes)
         {
-            // A plan reads each pair several times. Left to itself, the runtime keeps all earlier copies of a huge value.
+            // Free earlier copies of a huge value before another is allocated. A plan reads each pair several times, and the
+            // runtime would otherwise keep all those copies.
             GC.Collect();
         }
 
@@ -47,7 +48,10 @@ internal sealed class PairFile : IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    /// <summary>Values may be secrets: no other user can read the file, and it is gone even if the process is killed.</summary>
+    /// <summary>
+    /// Creates a temporary file that no other user can read, and that is gone even if the process is killed, because values may
+    /// be secrets.
+    /// </summary>
     public static FileStream CreateTemporaryFile()
     {
         string path = Path.Combine(Path.GetTempPath(), $"quorate-keys-{Guid.NewGuid():N}");

@@ -3,7 +3,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Undo;
 
-/// <summary>One line of a plan.</summary>
+/// <summary>What the plan of an undo or an import does with one key.</summary>
 /// <param name="Now">The key in the cluster; null if it does not exist.</param>
 /// <param name="Then">The key in the state to go back to; null if it did not exist.</param>
 /// <param name="HasLeaseEnded">Whether the lease of <paramref name="Then"/> cannot be used any more.</param>
