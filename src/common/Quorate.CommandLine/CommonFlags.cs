@@ -46,7 +46,7 @@ internal static class CommonFlags
     {
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
         DateTimeOffset time = Durations.TryParse(text, out TimeSpan age) ? now - age.Duration()
-            : Moments.Parse(name, text, TimeProvider.System);
+            : TimeText.Parse(name, text, TimeProvider.System);
         return new PastTime(time, now - time);
     });
 

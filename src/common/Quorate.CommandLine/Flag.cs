@@ -38,9 +38,9 @@ internal static class Flag
     public static Flag<IReadOnlyList<string>> Endpoints(string name, string initial, string help) =>
         new(new(name, Kind.Endpoints, initial, help, '\0'), flags => flags.List(name));
 
-    /// <summary>A point in time as <see cref="Moments"/> parses it; null if the flag is not given.</summary>
+    /// <summary>A point in time as <see cref="TimeText"/> parses it; null if the flag is not given.</summary>
     public static Flag<DateTimeOffset?> Time(string name, string help) =>
-        Text(name, "", help).IfSet(text => Moments.Parse(name, text, TimeProvider.System));
+        Text(name, "", help).IfSet(text => TimeText.Parse(name, text, TimeProvider.System));
 
     /// <summary>Joins words as in "a, b or c".</summary>
     public static string Enumerate(IReadOnlyList<string> words, string conjunction) =>

@@ -78,14 +78,14 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         _names == Own && flags.Get(SecretFile) is { Length: > 0 } path
             ? ReadFiles(() => ClusterSecret.Open(path)) : null;
 
-    private Profile? Profile =>
-        field ??= flags.Get(_names.Profile) is { Length: > 0 } path ? ReadFiles(() => new Profile(path)) : null;
+    private ClientProfile? Profile =>
+        field ??= flags.Get(_names.Profile) is { Length: > 0 } path ? ReadFiles(() => new ClientProfile(path)) : null;
 
     /// <summary>
     /// The profile, for a caller that uses its certificate. Unlike a caller that needs only its endpoints, it causes a warning if
     /// that certificate expires soon.
     /// </summary>
-    private Profile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
+    private ClientProfile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
 
     /// <param name="commandTimeout">The default of --command-timeout.</param>
     public static IEnumerable<FlagSet.Flag> Define(string commandTimeout = "5s") => new FlagSet()
@@ -121,7 +121,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public FileTlsOptions? ReadTls(IReadOnlyList<string> endpoints) => ReadFiles(ToSettings(endpoints).ReadTls);
 
     /// <summary>Returns the TLS options of a secret, or else of a profile; null if there is neither.</summary>
-    public static FileTlsOptions? TlsOf(ReloadingFile<ClusterSecret>? secret, Func<Profile?> readProfile)
+    public static FileTlsOptions? TlsOf(ReloadingFile<ClusterSecret>? secret, Func<ClientProfile?> readProfile)
     {
         if (secret is not null)
         {
@@ -132,7 +132,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     }
 
     /// <summary>Warns on standard error if a profile expires soon or has expired, and returns it.</summary>
-    public static Profile WarnOfExpiry(Profile profile)
+    public static ClientProfile WarnOfExpiry(ClientProfile profile)
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
         var expiry = CertificateExpiry.Of(profile.Read().TargetCertificate, backdating: CertificateAuthority.ClockTolerance);

@@ -10,7 +10,7 @@ internal static class ContainerSize
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Checks the container's memory limit at intervals until the process ends, and reports changes to the runtime.
+    /// Checks the memory limit at intervals, and reports changes to the runtime. Without a cgroup, it returns at once.
     /// </summary>
     public static async Task FollowAsync()
     {

@@ -44,7 +44,7 @@ internal static class VerdictJson
     {
         ["name"] = spare.Name,
         ["zone"] = spare.Zone,
-        ["condition"] = Placement.StateOf(spare),
+        ["condition"] = PlacementReport.StateOf(spare),
         ["peerUrls"] = Texts(spare.PeerUrls),
         ["clientUrls"] = Texts(spare.ClientUrls),
     };

@@ -62,7 +62,7 @@ public sealed class DiscoveryTests
     [Fact]
     public void DNS_lookups_expand_short_domain_names_according_to_the_search_and_ndots_settings_of_resolv_conf()
     {
-        var names = new NameServers(["# a comment", "nameserver 127.0.0.7", "search corp.example example.org.",
+        var names = new ResolverSettings(["# a comment", "nameserver 127.0.0.7", "search corp.example example.org.",
             "options ndots:4 timeout:3 attempts:1 rotate"]);
         Assert.Equal(["_a._tcp.b.corp.example", "_a._tcp.b.example.org", "_a._tcp.b"], names.FullNames("_a._tcp.b"));
         Assert.Equal(["_a._tcp.b.c.d", "_a._tcp.b.c.d.corp.example", "_a._tcp.b.c.d.example.org"],

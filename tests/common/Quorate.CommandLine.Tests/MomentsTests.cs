@@ -27,7 +27,7 @@ public sealed class MomentsTests
     [InlineData("-10m", "2026-12-24T11:50:00Z")]
     [InlineData("-1d2h", "2026-12-23T10:00:00Z")]
     public void Absolute_and_relative_times_in_command_line_flags_are_parsed_to_UTC(string text, string expected) =>
-        Assert.Equal(expected, Moments.Text(Moments.Parse("time", text, new CentralEurope())));
+        Assert.Equal(expected, TimeText.Text(TimeText.Parse("time", text, new CentralEurope())));
 
     [Theory]
     [InlineData("", "must be a time")]
@@ -43,7 +43,7 @@ public sealed class MomentsTests
     [InlineData("2026-12-23 10:00", "has no time zone")]
     [InlineData("Wed Dec 23 10:00:00 CST 2026", "CST is not this host's zone")]
     public void An_ambiguous_or_malformed_time_in_a_flag_value_is_rejected(string text, string error) => Assert.Contains(error,
-        Assert.Throws<CommandException>(() => Moments.Parse("time", text, new CentralEurope())).Message,
+        Assert.Throws<CommandException>(() => TimeText.Parse("time", text, new CentralEurope())).Message,
         StringComparison.Ordinal);
 
     private sealed class CentralEurope : TimeProvider

@@ -28,5 +28,5 @@ public sealed class SizeTests
     [InlineData("9223372036854775808", null)]
     [InlineData("9999999999999999999999999999TiB", null)]
     public void Byte_sizes_on_the_command_line_accept_decimal_and_binary_units(string text, long? bytes) =>
-        Assert.Equal(bytes, Sizes.Parse(text));
+        Assert.Equal(bytes, SizeParser.Parse(text));
 }

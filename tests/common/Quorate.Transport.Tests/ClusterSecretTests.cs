@@ -122,10 +122,10 @@ public sealed class ClusterSecretTests : IDisposable
         File.WriteAllText(_path, _first.Export().ReplaceLineEndings(lineEnd), Encoding.GetEncoding(encoding));
         Assert.Equal(_first.Fingerprint, ClusterSecret.Open(_path).Read().Fingerprint);
 
-        string profile = Profile.Export(["a:2379", "https://[::1]:2379", "c:1"], _first.Clients,
+        string profile = ClientProfile.Export(["a:2379", "https://[::1]:2379", "c:1"], _first.Clients,
             _first.Clients.Issue(new Identity("u", "u"), s_now, s_decade)).Replace(",", ",\n", StringComparison.Ordinal);
         File.WriteAllText(_path, profile.ReplaceLineEndings(lineEnd), Encoding.GetEncoding(encoding));
-        Assert.Equal(["a:2379", "https://[::1]:2379", "c:1"], new Profile(_path).Endpoints);
+        Assert.Equal(["a:2379", "https://[::1]:2379", "c:1"], new ClientProfile(_path).Endpoints);
     }
 
     [Fact]

@@ -63,7 +63,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         FlagSet flags = ExportCommand.Flags(CtlFlags.Define());
         flags.Set("out", toFile ? Path.Combine(_folder, "f") : "-");
         await ExportCommand.RunAsync(new PrefixContext("etcdctl", flags, ["/s/"],
-            new Terminal(TextWriter.Null, error, null) { MergesStreams = merges }, () => Task.FromResult(Connect())));
+            new CommandStreams(TextWriter.Null, error, null) { MergesStreams = merges }, () => Task.FromResult(Connect())));
         Assert.Equal(summary, error.ToString().TrimEnd());
     }
 
@@ -157,7 +157,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         await File.WriteAllTextAsync(path, FileOf("1", "2"));
         using var keyboard = new Keyboard(() => PutAsync("/p/a=theirs"));
         var context = new PrefixContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
-            new Terminal(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
+            new CommandStreams(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
         CommandException error = await Assert.ThrowsAsync<CommandException>(() => ImportCommand.RunAsync(context));
         Assert.StartsWith("1 key of the plan had to be skipped", error.Message);
         Assert.Equal("a=theirs b=2", await StateAsync());

@@ -114,7 +114,7 @@ internal static class ConnectionString
     private static bool Truth(string value) =>
         bool.TryParse(value, out bool truth) ? truth : throw new FormatException("true or false");
 
-    private static int Size(string value) => Sizes.Parse(value.Trim()) is > 0 and <= int.MaxValue and long bytes ? (int)bytes
+    private static int Size(string value) => SizeParser.Parse(value.Trim()) is > 0 and <= int.MaxValue and long bytes ? (int)bytes
         : throw new FormatException("a number of bytes above zero and below 2GiB, such as 4096, 500kB or 16MiB");
 
     private static Balancing Balance(string value) => Enum.TryParse(value, ignoreCase: true, out Balancing balancing)

@@ -79,7 +79,7 @@ internal static class EffectiveOptions
             throw new ArgumentException("a profile replaces AuthorityFile, CertificateFile, KeyFile and ServerName; remove them");
         }
 
-        var profile = new Profile(options.Profile);
+        var profile = new ClientProfile(options.Profile);
         return options with
         {
             Endpoints = hasEndpoints ? options.Endpoints : profile.Endpoints,

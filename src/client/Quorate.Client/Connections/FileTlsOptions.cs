@@ -40,11 +40,11 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     /// both TLS and plain text on those ports.
     /// </summary>
     public static ClientEndpoint ParseEndpoint(string endpoint, SslClientAuthenticationOptions? tls) => ClientEndpoint.Parse(
-        tls is FileTlsOptions { Client.Own: Profile or RenewingCertificate }
+        tls is FileTlsOptions { Client.Own: ClientProfile or RenewingCertificate }
             ? endpoint.Replace("http://", "https://", StringComparison.OrdinalIgnoreCase) : endpoint);
 
     /// <summary>Creates the options for a client with a profile.</summary>
-    public static FileTlsOptions Of(Profile profile) =>
+    public static FileTlsOptions Of(ClientProfile profile) =>
         new(new TlsClient(profile.Trust, profile) { AlternativeName = Identity.AnyMember });
 
     /// <summary>Creates the options for a holder of the cluster secret.</summary>

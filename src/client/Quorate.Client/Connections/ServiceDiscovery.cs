@@ -22,7 +22,7 @@ internal static class ServiceDiscovery
     /// <param name="names">The settings for short names; null for those of this machine.</param>
     /// <exception cref="SocketException">Neither service has records. The message gives the reason for both.</exception>
     public static async Task<IReadOnlyList<ServiceTarget>> FindClientsAsync(string domain, string service,
-        CancellationToken cancellation, ILookupClient? lookup = null, NameServers? names = null)
+        CancellationToken cancellation, ILookupClient? lookup = null, ResolverSettings? names = null)
     {
         var found = new List<ServiceTarget>();
         var errors = new List<string>();
@@ -31,7 +31,7 @@ internal static class ServiceDiscovery
             string query = SrvLookup.RecordName(SrvLookup.WithSuffix(name, service), domain);
             try
             {
-                IEnumerable<string> fullNames = (names ?? NameServers.Own).FullNames(query);
+                IEnumerable<string> fullNames = (names ?? ResolverSettings.Own).FullNames(query);
                 IReadOnlyList<SrvTarget> targets =
                     await SrvLookup.QueryAsync(fullNames, lookup, cancellation).ConfigureAwait(false);
                 found.AddRange(

@@ -96,7 +96,7 @@ internal sealed class JournalOutput : ILogOutput
         catch (SocketException error) when (error.SocketErrorCode is SocketError.MessageSize
             or SocketError.NoBufferSpaceAvailable)
         {
-            MemoryFile.Send(_socket, message);
+            MemfdSender.Send(_socket, message);
         }
     }
 }

@@ -8,8 +8,8 @@ namespace Quorate.Protocol.GoSyntax;
 /// </summary>
 internal sealed class NumberUnit
 {
-    public static readonly NumberUnit Bytes = new("bytes, or a size such as 8GB or 512MiB", Sizes.Parse, 1);
-    public static readonly NumberUnit Mebibytes = new("mebibytes, such as 100 or 1GiB", Sizes.Parse, 1 << 20);
+    public static readonly NumberUnit Bytes = new("bytes, or a size such as 8GB or 512MiB", SizeParser.Parse, 1);
+    public static readonly NumberUnit Mebibytes = new("mebibytes, such as 100 or 1GiB", SizeParser.Parse, 1 << 20);
     public static readonly NumberUnit Milliseconds = new("milliseconds, such as 100 or 1s", Ticks, TimeSpan.TicksPerMillisecond);
     public static readonly NumberUnit Seconds = new("seconds, such as 60 or 5m", Ticks, TimeSpan.TicksPerSecond);
 

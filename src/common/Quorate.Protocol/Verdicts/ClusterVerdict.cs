@@ -57,7 +57,7 @@ public sealed class ClusterVerdict
         && ((member.Report.IsCommitStalled && (member.IsLeader || VotersUp < Quorum))
             || (member.Report.IsApplyStalled && VotersUp == 0)));
 
-    internal Placement Placement => new(this);
+    internal PlacementReport Placement => new(this);
 
     public override string ToString() => Summary;
 

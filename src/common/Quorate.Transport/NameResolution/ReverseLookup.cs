@@ -42,7 +42,7 @@ internal static class ReverseLookup
     /// </summary>
     private static LookupClient CreateClient()
     {
-        LookupClientOptions options = OperatingSystem.IsWindows() ? new() : new NameServers(ReadLines(ResolverFile)).Options;
+        LookupClientOptions options = OperatingSystem.IsWindows() ? new() : new ResolverSettings(ReadLines(ResolverFile)).Options;
         options.UseRandomNameServer = false;
         return new LookupClient(options);
     }

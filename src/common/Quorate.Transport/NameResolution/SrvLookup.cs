@@ -18,7 +18,7 @@ internal static class SrvLookup
     public static async Task<IReadOnlyList<SrvTarget>> QueryAsync(
         IEnumerable<string> names, ILookupClient? lookup, CancellationToken cancellation)
     {
-        lookup ??= NameServers.System;
+        lookup ??= ResolverSettings.System;
         foreach (string name in names)
         {
             IDnsQueryResponse answer =

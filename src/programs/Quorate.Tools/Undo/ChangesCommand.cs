@@ -14,15 +14,15 @@ internal sealed class ChangesCommand(PrefixContext context)
     private static readonly Flag<DateTimeOffset?> s_since = CommonFlags.Since.Select(since => since?.Time);
     private static readonly Flag<DateTimeOffset?> s_until = CommonFlags.Until.Select(until => until?.Time);
     private static readonly Flag<long?> s_sinceRevision =
-        Moment.RevisionFlag("since-revision", "First revision to show; by default, the oldest one");
+        RevisionOrTime.RevisionFlag("since-revision", "First revision to show; by default, the oldest one");
     private static readonly Flag<long?> s_untilRevision =
-        Moment.RevisionFlag("until-revision", "Last revision to show; by default, the latest one");
+        RevisionOrTime.RevisionFlag("until-revision", "Last revision to show; by default, the latest one");
     private static readonly Flag<bool> s_all = Flag.Boolean("all",
         $"Show all keys that changed in each revision, not only the first {ChangesOutput.KeysOfRevision}");
 
     private readonly ByteString _prefix = context.ReadPrefix();
-    private readonly Moment _since = Moment.Read(context.Flags, s_sinceRevision, s_since);
-    private readonly Moment _until = Moment.Read(context.Flags, s_untilRevision, s_until);
+    private readonly RevisionOrTime _since = RevisionOrTime.Read(context.Flags, s_sinceRevision, s_since);
+    private readonly RevisionOrTime _until = RevisionOrTime.Read(context.Flags, s_untilRevision, s_until);
     private readonly ChangesOutput _output = new(context.Terminal, context.IsJson, context.Flags.Get(s_all));
 
     public static FlagSet Flags(FlagSet flags) =>
@@ -73,7 +73,7 @@ internal sealed class ChangesCommand(PrefixContext context)
         long first = _since.Revision ?? 1;
         if (_since.Time is { } start && times.BeginAfter(start))
         {
-            _output.Note($"The members have no timestamps as far back as {Moments.Text(start)}, so all changes are listed.");
+            _output.Note($"The members have no timestamps as far back as {TimeText.Text(start)}, so all changes are listed.");
         }
         else if (_since.Time is { } known)
         {

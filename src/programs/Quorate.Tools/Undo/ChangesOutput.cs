@@ -6,7 +6,7 @@ namespace Quorate.Tools.Undo;
 
 /// <summary>Prints changes in the order of their revisions, one on each line.</summary>
 /// <param name="showsAll">Whether the text output lists every change of a large revision. The JSON output always does.</param>
-internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAll)
+internal sealed class ChangesOutput(CommandStreams terminal, bool isJson, bool showsAll)
 {
     public const int KeysOfRevision = 10;
 
@@ -36,7 +36,7 @@ internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAl
         {
             EndRevision();
             Revision = pair.ModRevision;
-            _start = time is { } known ? $"{Revision}  {Moments.Text(known)}" : $"{Revision}";
+            _start = time is { } known ? $"{Revision}  {TimeText.Text(known)}" : $"{Revision}";
         }
 
         (int kind, string action) = change switch
@@ -87,7 +87,7 @@ internal sealed class ChangesOutput(Terminal terminal, bool isJson, bool showsAl
         }
 
         json.WriteNumber("revision", pair.ModRevision);
-        json.WriteString("time", time is { } known ? Moments.Text(known) : null);
+        json.WriteString("time", time is { } known ? TimeText.Text(known) : null);
         json.WriteString("action", action);
         json.WriteBase64String("key", pair.Key.Span);
         if (action != "delete")

@@ -6,7 +6,7 @@ namespace Quorate.Tools.Undo;
 /// <summary>A backup as the source of past revisions. Only etcdutl contains the code that reads one.</summary>
 internal interface IBackupSource
 {
-    void ListChanges(ByteString prefix, Moment start, Moment end, ChangesOutput output);
+    void ListChanges(ByteString prefix, RevisionOrTime start, RevisionOrTime end, ChangesOutput output);
 
     /// <summary>Finds the state to go back to, and the flags that select the same part of the backup again.</summary>
     /// <exception cref="OtherClusterException">The backup is of another cluster, and the flags do not allow that.</exception>

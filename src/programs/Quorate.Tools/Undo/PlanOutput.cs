@@ -7,7 +7,7 @@ namespace Quorate.Tools.Undo;
 
 /// <summary>Prints the plan of an undo or an import, and its result, as text or as JSON.</summary>
 /// <param name="newLeaseTtl">The TTL of the new lease for keys whose own lease has ended; null if they get no lease.</param>
-internal sealed class PlanOutput(PlanKind kind, Terminal terminal, bool isJson, TimeSpan? newLeaseTtl)
+internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
     private readonly long[] _planned = new long[Enum.GetValues<UndoAction>().Length];
     private long _keptLeases;

@@ -9,7 +9,7 @@ namespace Quorate.Tools.Undo;
 /// "import".
 /// </summary>
 /// <param name="Program">The name of the program, for the commands that are suggested.</param>
-internal sealed record PrefixContext(string Program, FlagSet Flags, IReadOnlyList<string> Arguments, Terminal Terminal,
+internal sealed record PrefixContext(string Program, FlagSet Flags, IReadOnlyList<string> Arguments, CommandStreams Terminal,
     Func<Task<EtcdClient>> ConnectAsync)
 {
     /// <summary>

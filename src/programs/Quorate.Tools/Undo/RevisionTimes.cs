@@ -72,8 +72,8 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
 
     private CommandException Unknown(DateTimeOffset time) => new(ExitCodes.Error, (_marks.Count == 0
         ? "no member reports revision timestamps (Go etcd has none, nor has a member with --console=false)"
-        : $"the members have no revision timestamps before {Moments.Text(1000 * (_marks[0].Seconds + 1))}, "
-            + $"and {Moments.Text(time)} is earlier") + ": give a revision instead, or a backup with etcdutl's --from");
+        : $"the members have no revision timestamps before {TimeText.Text(1000 * (_marks[0].Seconds + 1))}, "
+            + $"and {TimeText.Text(time)} is earlier") + ": give a revision instead, or a backup with etcdutl's --from");
 
     private static async Task<List<(long Seconds, long Revision)>> AskAsync(EtcdClient client, string endpoint,
         CancellationToken cancellation)

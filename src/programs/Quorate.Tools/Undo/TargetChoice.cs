@@ -11,7 +11,7 @@ namespace Quorate.Tools.Undo;
 /// <param name="Moment">Has either a revision or a time.</param>
 /// <param name="Until">The last revision to undo; 0 for all.</param>
 /// <param name="Head">The cluster and its revision when the state was chosen.</param>
-internal sealed record TargetChoice(Moment Moment, long Until, ResponseHeader Head)
+internal sealed record TargetChoice(RevisionOrTime Moment, long Until, ResponseHeader Head)
 {
     /// <param name="isUnattended">Whether nobody will review the plan.</param>
     /// <exception cref="CommandException">The cluster has no such state.</exception>
@@ -45,7 +45,7 @@ internal sealed record TargetChoice(Moment Moment, long Until, ResponseHeader He
         DateTimeOffset time = Moment.Time!.Value;
         RevisionTimes times = await RevisionTimes.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
         long revision = Math.Min(times.Before(time), Head.Revision), around = Math.Min(times.Around(time), Head.Revision);
-        output.Say($"{Moments.Text(time)} is revision {revision}." + (around == revision ? ""
+        output.Say($"{TimeText.Text(time)} is revision {revision}." + (around == revision ? ""
             : $" Those up to {around} were made within seconds of that time, and count as later."));
         int voters = (await live.Client.ListMembersAsync(cancellation).ConfigureAwait(false)).Count(member => !member.IsLearner);
         if (times.MembersAt(time) < Majority.Of(voters))

@@ -9,10 +9,10 @@ namespace Quorate.Tools.Undo;
 internal sealed class UndoCommand(PrefixContext context)
 {
     private static readonly Flag<long?> s_revision =
-        Moment.RevisionFlag("revision", "Revision to revert the keys to: the last revision before the unwanted changes");
+        RevisionOrTime.RevisionFlag("revision", "Revision to revert the keys to: the last revision before the unwanted changes");
     private static readonly Flag<DateTimeOffset?> s_time =
         Flag.Time("time", "Point in time to revert the keys to, such as -10m (10 minutes ago) or 2026-12-23T10:00Z");
-    private static readonly Flag<long?> s_until = Moment.RevisionFlag("until-revision",
+    private static readonly Flag<long?> s_until = RevisionOrTime.RevisionFlag("until-revision",
         "Last revision to undo; by default, the current revision. Keys that were changed after this revision are not reverted");
     private static readonly Flag<bool> s_allKeys =
         Flag.Boolean("all-keys", "Revert all keys in the cluster; give no prefix with this flag");
@@ -21,7 +21,7 @@ internal sealed class UndoCommand(PrefixContext context)
         + "(restore them without a lease), or a TTL such as 10m (restore them with a new lease)");
 
     private readonly ByteString _prefix = context.ReadPrefix();
-    private readonly Moment _moment = Moment.Read(context.Flags, s_revision, s_time);
+    private readonly RevisionOrTime _moment = RevisionOrTime.Read(context.Flags, s_revision, s_time);
     private readonly long _until = context.Flags.Get(s_until) ?? 0;
     private readonly LeasePolicy _leases = context.Flags.Get(s_endedLeases);
 
@@ -49,7 +49,7 @@ internal sealed class UndoCommand(PrefixContext context)
         // An empty prefix often comes from a shell variable that is not set, so undoing all keys needs its own flag.
         _ when _prefix.IsEmpty != context.Flags.Get(s_allKeys) => "give either a prefix that is not empty, or --all-keys",
         (null, null) => $"give the state to go back to with --revision or --time; `{context.Program} changes` helps to find it",
-        _ when _moment.Time > TimeProvider.System.GetUtcNow() => $"--time {Moments.Text(_moment.Time.Value)} is in the future",
+        _ when _moment.Time > TimeProvider.System.GetUtcNow() => $"--time {TimeText.Text(_moment.Time.Value)} is in the future",
         _ => null,
     };
 

@@ -55,7 +55,7 @@ internal static class CheckCommands
         string prefix = context.Flags.Get(s_prefix);
         await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
         await RequireNoKeysAsync(client, prefix, $"'etcdctl del --prefix {prefix}'").ConfigureAwait(false);
-        using var signals = new Signals();
+        using var signals = new SignalCancellation();
         var run = new LoadRun(client, prefix, limit, clients, TimeSpan.FromSeconds(Seconds));
         long started = Stopwatch.GetTimestamp();
         using (new ProgressBar(() => Stopwatch.GetElapsedTime(started).TotalSeconds / Seconds))

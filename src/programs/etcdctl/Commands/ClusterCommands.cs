@@ -176,7 +176,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         Credential root = IssueCommand.Issue(issuer, new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
         try
         {
-            PrivateFile.Create(path, Profile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));
+            PrivateFile.Create(path, ClientProfile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));
             return $"Wrote {path} for the user root; it {CertificateExpiry.Of(root.Certificate).Describe(now)}. "
                 + "Use it with --profile or ETCDCTL_PROFILE.";
         }

@@ -41,7 +41,7 @@ internal static class ConsoleCommand
         // The pages show commands to run in the same shell. Files that came from variables are left out of them, because etcdctl
         // refuses a flag such as --cacert while its variable is set.
         string[] flags = [.. context.Flags.ToArguments(ConnectionFlags.TlsFiles.Where(context.Flags.IsOnCommandLine))];
-        using var signals = new Signals();
+        using var signals = new SignalCancellation();
         using var server = new ConsoleServer(client, (int)context.Flags.Get(s_port), context.Flags.Get(s_readOnly), flags);
         context.Printer.Line(context.Printer.IsSimple ? server.Url : $$"""{"url":"{{server.Url}}"}""");
         Printer.Output.Flush();

@@ -31,7 +31,7 @@ internal static class ExportCommand
         string path = context.Flags.Get(s_out);
 
         // An interrupted export must remove its partial file.
-        using Signals? signals = path == "-" ? null : new Signals();
+        using SignalCancellation? signals = path == "-" ? null : new SignalCancellation();
         using OutputFile? file = path == "-" ? null : new OutputFile(path);
 
         // Windows PowerShell decodes redirected output with the console's code page, which only ASCII survives.

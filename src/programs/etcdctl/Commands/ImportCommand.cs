@@ -26,7 +26,7 @@ internal static class ImportCommand
     private static readonly Flag<LeasePolicy> s_leasedKeys = LeasePolicy.Declare("leased-keys",
         "What to do with keys that have a lease in the file: skip, permanent (write them without a lease), or a TTL such as 10m "
         + "(write them with a new lease). With skip, keys that have a lease in the cluster are neither changed nor deleted");
-    private static readonly Flag<long?> s_planRevision = Moment.RevisionFlag("plan-revision",
+    private static readonly Flag<long?> s_planRevision = RevisionOrTime.RevisionFlag("plan-revision",
         "Revision at which an earlier plan was made. Keys that were changed after it are skipped");
 
     private static readonly Flag<string> s_planDigest = Flag.Text("plan-digest", "",

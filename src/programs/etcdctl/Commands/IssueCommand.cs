@@ -85,7 +85,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
             throw CommandException.BadArguments("the endpoints of a profile must be hosts or https URLs");
         }
 
-        string profile = Profile.Export(endpoints, secret.Clients, Issue(secret.Clients, new Identity(name, name)));
+        string profile = ClientProfile.Export(endpoints, secret.Clients, Issue(secret.Clients, new Identity(name, name)));
         if (_flags.Get(s_out) == "-")
         {
             context.Printer.Line(profile.TrimEnd());
@@ -155,7 +155,7 @@ internal sealed class IssueCommand(CtlContext context, ClusterSecret secret, str
 
             // A new profile may replace only a profile. Parsing any other file throws, so that a mistyped --out cannot
             // destroy the cluster secret.
-            _ = directory is null ? new Profile(path) : null;
+            _ = directory is null ? new ClientProfile(path) : null;
         }
 
         if (directory is not null)

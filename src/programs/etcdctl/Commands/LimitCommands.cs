@@ -128,7 +128,7 @@ internal static class LimitCommands
     {
         if (kind == Kind.Bytes)
         {
-            return Sizes.Parse(text) ?? throw CommandException.BadArguments(
+            return SizeParser.Parse(text) ?? throw CommandException.BadArguments(
                 $"--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not {GoText.Quote(text)}");
         }
 

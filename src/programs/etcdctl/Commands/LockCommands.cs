@@ -40,7 +40,7 @@ internal static class LockCommands
             throw CommandException.BadArguments("lock takes a lock name argument and an optional command to execute");
         }
 
-        using var signals = new Signals { SwallowsAll = true };
+        using var signals = new SignalCancellation { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         await using CommandLock held = await CommandLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
             context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
@@ -74,7 +74,7 @@ internal static class LockCommands
             throw CommandException.BadArguments(listens ? "proposal given but -l is set" : "no proposal argument but -l not set");
         }
 
-        using var signals = new Signals { SwallowsAll = true };
+        using var signals = new SignalCancellation { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         byte[] name = GoText.ToBytes(context.Arguments[0]);
         if (listens)
@@ -103,7 +103,7 @@ internal static class LockCommands
         _ => s_forWholeTtl,
     };
 
-    private static async Task<int> ListenAsync(CtlContext context, EtcdClient client, byte[] name, Signals signals)
+    private static async Task<int> ListenAsync(CtlContext context, EtcdClient client, byte[] name, SignalCancellation signals)
     {
         try
         {
@@ -129,7 +129,7 @@ internal static class LockCommands
     /// Releases a lock or resigns from an election. If the user has ended the command by a signal, ignores an error.
     /// </summary>
     /// <returns>False if the key turns out to have been lost.</returns>
-    private static async Task<bool> ReleaseAsync(CommandLock held, Signals signals)
+    private static async Task<bool> ReleaseAsync(CommandLock held, SignalCancellation signals)
     {
         try
         {
@@ -142,7 +142,7 @@ internal static class LockCommands
         }
     }
 
-    private static async Task HoldAsync(CommandLock held, Signals signals, string lost)
+    private static async Task HoldAsync(CommandLock held, SignalCancellation signals, string lost)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, signals.Token);
         await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -153,7 +153,7 @@ internal static class LockCommands
     }
 
     /// <summary>Runs the command and releases the lock. A loss is reported at once, and turns success into failure.</summary>
-    private static async Task<int> RunLockedAsync(CtlContext context, CommandLock held, Signals signals)
+    private static async Task<int> RunLockedAsync(CtlContext context, CommandLock held, SignalCancellation signals)
     {
         using var stop = new CancellationTokenSource();
         Task<int> command = ExecuteAsync(context, held, stop.Token);

@@ -97,7 +97,7 @@ internal static class MemberStatusCommand
 
         foreach (Spare spare in spares)
         {
-            string[] known = [spare.Name, Unknown, "spare", Placement.StateOf(spare)];
+            string[] known = [spare.Name, Unknown, "spare", PlacementReport.StateOf(spare)];
             table.Add(Row(known.Concat(Enumerable.Repeat(Unknown, s_columns.Length - known.Length)), spare.Zone, Unknown));
         }
 
@@ -149,7 +149,7 @@ internal static class MemberStatusCommand
         WriteJson(json, verdict.Placement);
     });
 
-    private static void WriteJson(JsonWriter json, Placement placement)
+    private static void WriteJson(JsonWriter json, PlacementReport placement)
     {
         if (placement.PauseMs > 0)
         {
@@ -167,7 +167,7 @@ internal static class MemberStatusCommand
             {
                 json.Name("name").Text(spare.Name);
                 json.OptionalText("zone", spare.Zone);
-                json.Name("state").Text(Placement.StateOf(spare));
+                json.Name("state").Text(PlacementReport.StateOf(spare));
                 json.OptionalText("reason", spare.Obstacle.Length > 0 ? spare.Obstacle : spare.Doubt);
             }));
         }

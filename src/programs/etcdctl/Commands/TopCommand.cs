@@ -69,7 +69,7 @@ internal static class TopCommand
 
     private static async Task RefreshAsync(CtlContext context, EtcdClient client, TopOutput output)
     {
-        using var signals = new Signals();
+        using var signals = new SignalCancellation();
         for (string failure = ""; !signals.Token.IsCancellationRequested;)
         {
             LiveScreen.Show(output.ToText(hasBorders: context.Format == "table") + failure);

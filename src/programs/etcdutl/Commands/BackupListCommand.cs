@@ -31,7 +31,7 @@ internal static class BackupListCommand
         BackupSeries history)
     {
         BaseFile start = history.Bases[0];
-        string first = history.ReadInfo(start) is { } info ? Moments.Text(info.Time) : "";
+        string first = history.ReadInfo(start) is { } info ? TimeText.Text(info.Time) : "";
         string last = TimeOfEnd(history), cluster = history.Head.ClusterId.ToString("x");
         long size = history.Files.Values.Sum();
         string state = (catalog.WhyUnexpected(history), history == catalog.Restorable[^1]) switch
@@ -58,7 +58,7 @@ internal static class BackupListCommand
     {
         try
         {
-            return Moments.Text(history.ReadEnd().Position.CompleteUntil);
+            return TimeText.Text(history.ReadEnd().Position.CompleteUntil);
         }
         catch (DamagedBackupException error)
         {

@@ -18,7 +18,7 @@ internal static class BackupRestoreCommand
     private static readonly Flag<long> s_revision = Flag.Unsigned("revision", 0,
         "Revision to restore; without --revision and --time, the latest one");
     private static readonly Flag<DateTimeOffset?> s_time = Flag.Time("time",
-        $"Point in time to restore, such as {Moments.Examples}");
+        $"Point in time to restore, such as {TimeText.Examples}");
     private static readonly Flag<string> s_history = Flag.Text("history", "",
         "Backup series to restore from, such as history-0001. A backup starts a new series "
         + "whenever the cluster is wiped or restored; \"backup list\" shows them");
@@ -65,7 +65,7 @@ internal static class BackupRestoreCommand
             result = BackupRestore.Run(catalog, plan, target, cluster, progress.Show);
         }
 
-        string changed = result.Time is { } time ? $", last changed at {Moments.Text(time)}," : "";
+        string changed = result.Time is { } time ? $", last changed at {TimeText.Text(time)}," : "";
         Console.Out.WriteLine($"Restored revision {plan.Revision}{changed} to {data}, from the snapshot of revision "
             + $"{result.BaseRevision} in {FileNames.OfHistory(plan.History)} and the changes after it.");
         foreach (string note in (point?.Notes ?? []).Concat(result.Notes))

@@ -41,7 +41,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
             : null;
     }
 
-    public void ListChanges(ByteString prefix, Moment start, Moment end, ChangesOutput output)
+    public void ListChanges(ByteString prefix, RevisionOrTime start, RevisionOrTime end, ChangesOutput output)
     {
         var catalog = BackupCatalog.Load(store);
         long since = start.Time?.ToUnixTimeMilliseconds() ?? 0, until = end.Time?.ToUnixTimeMilliseconds() ?? long.MaxValue;

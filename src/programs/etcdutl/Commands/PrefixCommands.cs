@@ -16,11 +16,11 @@ internal static class PrefixCommands
     public static int Run(UtlContext context, Func<PrefixContext, Task<int>> command)
     {
         using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
-        var terminal = new Terminal(Console.Out, Console.Error, Console.IsInputRedirected ? null : Console.In, progress);
+        var terminal = new CommandStreams(Console.Out, Console.Error, Console.IsInputRedirected ? null : Console.In, progress);
         return RunAsync(context, terminal, command).GetAwaiter().GetResult();
     }
 
-    public static async Task<int> RunAsync(UtlContext context, Terminal terminal, Func<PrefixContext, Task<int>> command)
+    public static async Task<int> RunAsync(UtlContext context, CommandStreams terminal, Func<PrefixContext, Task<int>> command)
     {
         using var backup = BackupSource.Open(context.Flags);
         return await command(new PrefixContext("etcdutl", context.Flags, context.Arguments, terminal,

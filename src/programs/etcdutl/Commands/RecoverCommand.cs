@@ -107,7 +107,7 @@ internal static class RecoverCommand
         FileTlsOptions? issued = ConnectionFlags.TlsOf(
             PathOf(ConnectionFlags.SecretFile) is { Length: > 0 } secret ? ClusterSecret.Open(secret) : null,
             () => PathOf(ConnectionFlags.ProfileFile) is { Length: > 0 } profile
-                ? ConnectionFlags.WarnOfExpiry(new Profile(profile)) : null);
+                ? ConnectionFlags.WarnOfExpiry(new ClientProfile(profile)) : null);
         return (issued ?? settings.ReadTls())?.Client ?? TlsClient.Default;
 
         string PathOf(Flag<string> flag) =>

@@ -142,7 +142,7 @@ internal sealed class BackupCatalog
         try
         {
             Position position = series.ReadEnd().Position;
-            end = $"until {Moments.Text(position.CompleteUntil)}"
+            end = $"until {TimeText.Text(position.CompleteUntil)}"
                 + (position.Sample.HasCount ? $", with {position.Sample.Count} keys at the end" : "");
         }
         catch (DamagedBackupException)

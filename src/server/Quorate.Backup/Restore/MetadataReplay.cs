@@ -229,7 +229,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
         if (point.Steady != 0 && _since > point.Steady)
         {
-            yield return $"Users and roles are those of {Moments.Text(info!.Time)}, when the first snapshot was taken.";
+            yield return $"Users and roles are those of {TimeText.Text(info!.Time)}, when the first snapshot was taken.";
         }
 
         // The last reading may be older than the restore point. When a cluster is lost, the changes received so far are still
@@ -237,7 +237,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         if (_position?.AuthAndMembersRead is { } last && IsByPoint(last)
             && (last.Revision < point.Revision || last.Steady + Inexactness < point.Steady))
         {
-            yield return $"Users and roles were last read at {Moments.Text(last.Time)}: later changes of them are missing.";
+            yield return $"Users and roles were last read at {TimeText.Text(last.Time)}: later changes of them are missing.";
         }
 
         if (Restored is null)
@@ -262,8 +262,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         if (_wanted is not null && _next is { Previous: { } previous } && IsByPoint(previous)
             && !HaveSameAccounts(_wanted, _next))
         {
-            yield return $"Users or roles were changed between {Moments.Text(previous.Time)} and "
-                + $"{Moments.Text(_next.Read.Time)}. That counts as later, so the restore is without:";
+            yield return $"Users or roles were changed between {TimeText.Text(previous.Time)} and "
+                + $"{TimeText.Text(_next.Read.Time)}. That counts as later, so the restore is without:";
             foreach (string change in AuthAndMembersText.Compare(_wanted, _next))
             {
                 yield return $"  {change}";

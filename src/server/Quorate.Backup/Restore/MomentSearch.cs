@@ -54,7 +54,7 @@ internal static class MomentSearch
             // Any remaining gap was caused by a wrong clock. It is unknown whether the clock was wrong before or after the gap,
             // so a time in it cannot be resolved.
             return gaps.Count == 0 && before is var (series, index) ? Resolve(series, index, time)
-                : throw new BackupException($"the backup has no data for {Moments.Text(time)}"
+                : throw new BackupException($"the backup has no data for {TimeText.Text(time)}"
                     + (before is null ? "" : ". It did not run then, or the clock of its host was wrong: use --revision")
                     + $". It has:\n{catalog.Describe(histories)}");
         }
@@ -65,8 +65,8 @@ internal static class MomentSearch
         }
 
         // List each choice only once. Two matching states may have the same revision, and differ only in their users.
-        throw new BackupException($"the clock of the backup's host was set back, and showed {Moments.Text(time)} more than once. "
-            + "Choose one of:" + string.Concat(covering.Select(place => Scan(place.History, place.Index, time))
+        throw new BackupException($"the clock of the backup's host was set back, and showed {TimeText.Text(time)} more than "
+            + "once. Choose one of:" + string.Concat(covering.Select(place => Scan(place.History, place.Index, time))
                 .Select(point => $"\n  --history {point.History.Name} --revision {point.Revision}").Distinct()));
     }
 
@@ -115,7 +115,7 @@ internal static class MomentSearch
         // taken by then. Compare by the steady clock, because the host's clock may have been set in between.
         bool wasTaken = series.ReadInfo(first) is { } info && BackupTime.Of(info).Steady <= point.Steady;
         return wasTaken ? point with { Revision = first.Revision } : throw new BackupException(
-            $"{Moments.Text(time)} is revision {point.Revision}, and {series.Name} can be restored "
+            $"{TimeText.Text(time)} is revision {point.Revision}, and {series.Name} can be restored "
             + $"from revision {first.Revision} on");
     }
 
@@ -170,7 +170,7 @@ internal static class MomentSearch
         }
 
         return complete >= time ? point : throw new BackupException($"{series.Name} has all changes only until "
-            + $"{Moments.Text(complete)}. Its last state, revision {series.End}, is restored by "
+            + $"{TimeText.Text(complete)}. Its last state, revision {series.End}, is restored by "
             + $"--history {series.Name} without --time");
     }
 
@@ -179,7 +179,7 @@ internal static class MomentSearch
             ? point with
             {
                 IsUncertain = true,
-                Notes = [$"The backup was interrupted or behind from {Moments.Text(notBefore)} to {Moments.Text(next.Time)}: "
+                Notes = [$"The backup was interrupted or behind from {TimeText.Text(notBefore)} to {TimeText.Text(next.Time)}: "
                     + $"what was changed in that time counts as later. Its revisions, from {point.Revision + 1} on, "
                     + "can be restored with --revision."],
             }

@@ -58,7 +58,7 @@ internal static class BackupCheck
         if (CompleteUntil(before) is { } complete)
         {
             TimeSpan age = listed - complete;
-            string state = $"the latest state is that of {Moments.Text(complete)}, {Text(age.Duration())} "
+            string state = $"the latest state is that of {TimeText.Text(complete)}, {Text(age.Duration())} "
                 + (age < TimeSpan.Zero ? "in the future" : "ago");
             say(state);
             if (age.Duration() > maxAge)

@@ -82,7 +82,7 @@ internal sealed class SpareList(MemberContext local)
         Spare spare = offered.Clone();
         if (AgeOf(_drains, spare.Name) is { } drain && (!spare.HasUptimeMs || (drain - age).TotalMilliseconds <= spare.UptimeMs))
         {
-            spare.Obstacle = Placement.Drained;
+            spare.Obstacle = PlacementReport.Drained;
         }
 
         if (spare.Doubt.Length == 0 && AgeOf(_stalls, spare.PeerUrls[0]) is not null)

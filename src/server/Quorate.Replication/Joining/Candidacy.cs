@@ -154,7 +154,7 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
 
     private Spare Describe()
     {
-        string obstacle = _run.IsDrained ? Placement.Drained : Capacity.Obstacle;
+        string obstacle = _run.IsDrained ? PlacementReport.Drained : Capacity.Obstacle;
         return new Spare
         {
             Name = options.Name,

@@ -116,7 +116,8 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
                 $"the cluster has more than {spare.Voters} voters, and only an operator shrinks it", silent),
             null => new Place(IsFree: false, $"no majority confirms that {silent.Label} is silent: the others do not respond, or "
                 + "run Go etcd or Quorate before 0.5.0, which cannot tell", silent),
-            { } silence => new Place(silence >= patience, $"{silent.Label} was silent for {Placement.Text(silence)}", silent)
+            { } silence => new Place(silence >= patience,
+                $"{silent.Label} was silent for {PlacementReport.Text(silence)}", silent)
             {
                 Remaining = silence < patience ? patience - silence : TimeSpan.Zero,
             },

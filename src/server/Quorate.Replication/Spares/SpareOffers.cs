@@ -40,7 +40,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         TimeSpan waited = local.Spares.Note(offer.Spare);
         Spare spare = local.Spares.Annotate(offer.Spare);
         SpareOfferResponse response = await DecideExclusivelyAsync(offer, spare, waited).ConfigureAwait(false);
-        (response.IsDrained, response.IsPaused) = (spare.Obstacle == Placement.Drained, IsPaused);
+        (response.IsDrained, response.IsPaused) = (spare.Obstacle == PlacementReport.Drained, IsPaused);
         return response;
     }
 
@@ -186,7 +186,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         bool isFull = learners.Length >= Math.Max(local.Options.MaxLearners, 1);
         if (isFull && Array.Find(learners, IsDead) is { } dead)
         {
-            string silence = Placement.Text(local.Silence.Of(dead.Id));
+            string silence = PlacementReport.Text(local.Silence.Of(dead.Id));
             await changes.RemoveAsync(view, dead, $"it was silent for {silence}, and kept spares out", () => IsDead(dead))
                 .ConfigureAwait(false);
             return "a dead learner was in the way";
@@ -247,7 +247,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
         if (place.Silent is { } dead)
         {
-            await changes.RemoveAsync(view, dead, $"it was silent for {Placement.Text(local.Silence.Of(dead.Id))}",
+            await changes.RemoveAsync(view, dead, $"it was silent for {PlacementReport.Text(local.Silence.Of(dead.Id))}",
                 () => local.Silence.Of(dead.Id) >= finder.PatienceWith(dead, spare) && local.IsConnected(learner.Id)
                     && isWilling())
                 .ConfigureAwait(false);
@@ -275,8 +275,8 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         {
             { Remaining: null } => $"The spare {spare.Name} waits to replace {silent.Name}, because {place.Reason}",
             { IsFree: true } when isCopying => $"The spare {spare.Name} replaces {silent.Name} when it has copied the data",
-            _ => $"A spare replaces {silent.Name} in {Placement.Text(place.Remaining.Value)}, unless it returns. To prevent "
-                + "that, run `etcdctl member pause-spares 1h`",
+            _ => $"A spare replaces {silent.Name} in {PlacementReport.Text(place.Remaining.Value)}, unless it returns. "
+                + "To prevent that, run `etcdctl member pause-spares 1h`",
         };
         local.Findings.ReplacementDue = place.Remaining;
         local.Findings.Report("replacement", [new Concern(ConcernKind.ReplacementPending, silent.Id, text)],

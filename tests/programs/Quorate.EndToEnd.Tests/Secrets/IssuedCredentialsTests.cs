@@ -18,7 +18,7 @@ public sealed class IssuedCredentialsTests : IAsyncDisposable
         await StartAsync();
         string profile = $"{_cluster.Folder}/job.profile";
         CertificateAuthority issuer = ClusterSecret.Open(_cluster.Secret).Read().Clients;
-        await File.WriteAllTextAsync(profile, Profile.Export([Url, _cluster.Members[1].Host.ClientUrl], issuer,
+        await File.WriteAllTextAsync(profile, ClientProfile.Export([Url, _cluster.Members[1].Host.ClientUrl], issuer,
             issuer.Issue(new Identity("root", "root"), DateTimeOffset.UtcNow.AddDays(-360), TimeSpan.FromDays(365))));
 
         Command save = await Command.RunAsync(Programs.Etcdctl,

@@ -208,8 +208,8 @@ public sealed class HistoryTests
         await using var member = await BackedUpMember.StartAsync();
         member.LoadRecorded("FirstRelease");
         Dictionary<string, byte[]> old = new(member.Store.Files);
-        var then = new RestoreRequest { Time = Moments.Parse("time", "2026-12-26T15:54:17.824Z", member.Clock) };
-        var listed = new RestoreRequest { Time = Moments.Parse("time", "2026-12-26T15:54:19.040Z", member.Clock) };
+        var then = new RestoreRequest { Time = TimeText.Parse("time", "2026-12-26T15:54:17.824Z", member.Clock) };
+        var listed = new RestoreRequest { Time = TimeText.Parse("time", "2026-12-26T15:54:19.040Z", member.Clock) };
         Assert.Empty(member.Verify().Faults);
         Assert.Equal(("a=1 leased=1", "b=2 leased=1"), (member.KeysAt(then), member.KeysAt(listed)));
         BackedUpMember.Restored restored = member.Restore(new(), isExact: true);

@@ -40,7 +40,7 @@ internal sealed class UndoCluster(EtcdClient client, IAsyncDisposable? owned = n
         using var output = new WatchedWriter(OnLine);
         using var error = new StringWriter { NewLine = "\n" };
         using Keyboard? keyboard = Operator is null ? null : new Keyboard(Operator);
-        var terminal = new Terminal(output, error, keyboard);
+        var terminal = new CommandStreams(output, error, keyboard);
         try
         {
             int code = await PrefixCommands.RunAsync(context, terminal,

@@ -42,7 +42,7 @@ public sealed class UndoFromBackupTests : IDisposable
     public async Task Etcdutl_undo_from_a_backup_succeeds_even_if_the_cluster_compacts_during_the_command()
     {
         await using var member = await BackedUpMember.StartAsync();
-        string good = Moments.Text(await BackUpMistakeAsync(member));
+        string good = TimeText.Text(await BackUpMistakeAsync(member));
         await using var etcd = new UndoCluster(member.Client);
         Assert.Equal(2, (await etcd.OutputAsync("changes", From, $"--since={good}")).Count(letter => letter == '\n'));
         await etcd.PutManyAsync(20);

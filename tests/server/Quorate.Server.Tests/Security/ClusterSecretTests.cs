@@ -226,7 +226,7 @@ public sealed class ClusterSecretTests : IDisposable
         string path = Path.Combine(_directory, $"{user}.profile");
 
         // A profile never falls back to plain HTTP.
-        File.WriteAllText(path, Profile.Export([$"http://{_place.Address}:{_place.ClientPort}"], _secret.Clients,
+        File.WriteAllText(path, ClientProfile.Export([$"http://{_place.Address}:{_place.ClientPort}"], _secret.Clients,
             _secret.Clients.Issue(new Identity("test", user), DateTimeOffset.UtcNow.AddDays(-daysOld), s_year)));
         return new EtcdClient($"profile={path};callTimeout=1m");
     }

@@ -8,7 +8,7 @@ namespace Quorate.Transport.NameResolution;
 /// The settings in /etc/resolv.conf (see resolv.conf(5)): name servers, timeout, attempts and search domains. They are
 /// needed because .NET has no method to query SRV records.
 /// </summary>
-internal sealed class NameServers
+internal sealed class ResolverSettings
 {
     private const string Configuration = "/etc/resolv.conf";
     private const int DefaultSeconds = 5;
@@ -17,8 +17,8 @@ internal sealed class NameServers
     private const int MostAttempts = 5;
     private const int MostDots = 15;
 
-    private static readonly Lazy<NameServers> s_own =
-        new(() => new NameServers(File.Exists(Configuration) ? File.ReadLines(Configuration) : []));
+    private static readonly Lazy<ResolverSettings> s_own =
+        new(() => new ResolverSettings(File.Exists(Configuration) ? File.ReadLines(Configuration) : []));
 
     private static readonly Lazy<ILookupClient> s_system =
         new(() => File.Exists(Configuration) ? new LookupClient(Own.Options) : new LookupClient());
@@ -27,7 +27,7 @@ internal sealed class NameServers
     private string[] _domains = [];
     private int _dots = 1;
 
-    public NameServers(IEnumerable<string> lines)
+    public ResolverSettings(IEnumerable<string> lines)
     {
         foreach (string line in lines)
         {
@@ -36,7 +36,7 @@ internal sealed class NameServers
     }
 
     /// <summary>The settings of this machine.</summary>
-    public static NameServers Own => s_own.Value;
+    public static ResolverSettings Own => s_own.Value;
 
     /// <summary>
     /// A DNS client with the settings of this machine. The library cannot find them on a machine without a network.

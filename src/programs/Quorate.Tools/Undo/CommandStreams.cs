@@ -3,7 +3,7 @@ namespace Quorate.Tools.Undo;
 /// <summary>The standard streams of a command.</summary>
 /// <param name="Keyboard">Standard input if a person types it; otherwise null.</param>
 /// <param name="Progress">Displays the progress of long work; null to show none.</param>
-internal sealed record Terminal(TextWriter Output, TextWriter Error, TextReader? Keyboard, ConsoleProgress? Progress = null)
+internal sealed record CommandStreams(TextWriter Output, TextWriter Error, TextReader? Keyboard, ConsoleProgress? Progress = null)
 {
     /// <summary>Whether both output streams go to a terminal, where nobody can tell their texts apart.</summary>
     public bool MergesStreams { get; init; }

@@ -3,7 +3,7 @@ using System.Globalization;
 namespace Quorate.Protocol.GoSyntax;
 
 /// <summary>Parses sizes as people type them: 4096, 500kB, "1.5 GB", 64MiB, 2G, 512Mi.</summary>
-internal static class Sizes
+internal static class SizeParser
 {
     /// <summary>Returns the number of bytes; null if the text is no size. Units with an "i" are powers of 1024.</summary>
     public static long? Parse(string text)

@@ -7,7 +7,7 @@ namespace Quorate.Diagnostics.Logging;
 /// Sends data of any length to another process on this host: writes it to a sealed file in memory, and passes the file's
 /// descriptor through a socket.
 /// </summary>
-internal static unsafe partial class MemoryFile
+internal static unsafe partial class MemfdSender
 {
     private const int CloseOnExecute = 1;
     private const int AllowSealing = 2;

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 namespace Quorate.CommandLine;
 
 /// <summary>Parses and prints the points in time that operators give to commands.</summary>
-internal static class Moments
+internal static class TimeText
 {
     public const string Examples = "2026-12-23T10:00Z, \"2026-12-23 10:00 UTC\", the output of date(1), Unix seconds or -10m";
 

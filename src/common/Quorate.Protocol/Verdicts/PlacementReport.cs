@@ -1,7 +1,7 @@
 namespace Quorate.Protocol.Verdicts;
 
 /// <summary>The zones, priorities, spares and automatic changes of a cluster, from the reports of its members.</summary>
-internal sealed class Placement(ClusterVerdict cluster)
+internal sealed class PlacementReport(ClusterVerdict cluster)
 {
     /// <summary>
     /// The value of <c>Spare.Obstacle</c> for a process that was drained, and only waits for its machine to be shut down.

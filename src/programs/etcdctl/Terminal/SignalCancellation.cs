@@ -7,12 +7,12 @@ namespace Quorate.Etcdctl.Terminal;
 /// Cancels a token at the first SIGINT or SIGTERM, so that a command can release what it holds, for example a lock. A second
 /// signal ends the process, unless <see cref="SwallowsAll"/> is set.
 /// </summary>
-internal sealed class Signals : IDisposable
+internal sealed class SignalCancellation : IDisposable
 {
     private readonly CancellationTokenSource _received = new();
     private readonly StopSignals _signals;
 
-    public Signals() => _signals = new StopSignals(Handle);
+    public SignalCancellation() => _signals = new StopSignals(Handle);
 
     public CancellationToken Token => _received.Token;
 

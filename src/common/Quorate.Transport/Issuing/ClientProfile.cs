@@ -5,7 +5,7 @@ namespace Quorate.Transport.Issuing;
 
 /// <summary>A file with all that a client needs: endpoints, CAs, its certificate and its key. It may be replaced.</summary>
 /// <exception cref="IOException">The file is unreadable or invalid.</exception>
-internal sealed class Profile(string path) : ICertificateSource
+internal sealed class ClientProfile(string path) : ICertificateSource
 {
     private const string Kind = "profile";
     private const string EndpointSection = "endpoints";
