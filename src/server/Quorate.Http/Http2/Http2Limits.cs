@@ -16,7 +16,10 @@ internal sealed record Http2Limits
     /// <summary>The time without data from a client after which the server sends a ping.</summary>
     public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.MaxValue;
 
-    /// <summary>The time within which the client must answer a ping.</summary>
+    /// <summary>
+    /// How long the server waits for a client after it has sent a keepalive ping. Any data from the client counts as an answer.
+    /// If none arrives in this time, the connection is closed.
+    /// </summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>Converts the values of etcd's flags, with their special cases.</summary>

@@ -32,7 +32,9 @@ internal static class EncodedKeys
     public static byte[] HeaderOf(ReadOnlySpan<byte> response) =>
         response is [HeaderTag, ..] ? response[..FirstField(response).End].ToArray() : [];
 
-    /// <summary>Removes the prefix of a namespace from all keys in place, and returns the new length.</summary>
+    /// <summary>
+    /// Removes the prefix of the proxy's namespace from all keys in place, and returns the new length of the message.
+    /// </summary>
     /// <exception cref="InvalidDataException">The message is malformed.</exception>
     public static int RemovePrefix(Span<byte> message, Type type, ReadOnlySpan<byte> prefix)
     {
@@ -64,7 +66,10 @@ internal static class EncodedKeys
         return length;
     }
 
-    /// <summary>Returns the number of the field and where its bytes are. etcd's fields are all varints or bytes.</summary>
+    /// <summary>
+    /// Returns the number of the message's first field, and the offsets at which its content starts and ends. For a varint, both
+    /// are the offset after it. etcd's messages have no other wire types than varints and bytes.
+    /// </summary>
     private static (int Number, int Start, int End) FirstField(ReadOnlySpan<byte> message)
     {
         const ulong VarintType = 0, BytesType = 2;

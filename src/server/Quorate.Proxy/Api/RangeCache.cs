@@ -17,10 +17,10 @@ namespace Quorate.Proxy.Api;
 /// </remarks>
 internal sealed class RangeCache : IDisposable
 {
-    /// <summary>The maximum number of results. Each write checks all of them.</summary>
+    /// <summary>The maximum number of cached results. It is low because each write is compared with all of them.</summary>
     private const int MaxResults = 2048;
 
-    /// <summary>The maximum size of one result in bytes.</summary>
+    /// <summary>The maximum size in bytes of a result together with its request. Larger ones are not cached.</summary>
     private const int MaxResultSize = 1024 * 1024;
 
     /// <summary>The approximate memory in bytes that a result or a key-value pair takes beyond its encoded size.</summary>
@@ -48,7 +48,10 @@ internal sealed class RangeCache : IDisposable
         _expiry = time.CreateTimer(_ => Expire(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>The number of writes so far. If it has changed since a read was sent, the result may lack a write.</summary>
+    /// <summary>
+    /// A counter that rises whenever a write invalidates results or the cache is cleared. If it has changed since a read was
+    /// sent, that read's result may lack a write, and is not cached.
+    /// </summary>
     public long Mark => Volatile.Read(ref _mark);
 
     public RangeResponse? Find(string caller, RangeRequest request)

@@ -13,7 +13,7 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 internal sealed class ResponseMemory : IDisposable
 {
-    /// <summary>Responses up to this size in bytes are not counted.</summary>
+    /// <summary>Responses up to this size in bytes are not counted in the memory budget, so they never wait for room.</summary>
     public const int SmallSize = 16 * 1024;
 
     /// <summary>
@@ -49,7 +49,10 @@ internal sealed class ResponseMemory : IDisposable
         call?.Progressed += Touch;
     }
 
-    /// <summary>Counts the responses to the calls that this asynchronous flow makes; null if they are not counted.</summary>
+    /// <summary>
+    /// The instance that charges the memory budget for the responses to the calls that this asynchronous flow makes; null if they
+    /// are not charged.
+    /// </summary>
     public static ResponseMemory? Current
     {
         get => s_current.Value;
@@ -61,28 +64,40 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>The token for the call to the member. It is also cancelled when the budget takes the memory back.</summary>
     public CancellationToken Token { get; }
 
-    /// <summary>Whether responses may reach the client unchanged.</summary>
+    /// <summary>
+    /// Whether a large response may be passed on to the client piece by piece, because the proxy need not inspect or change it.
+    /// </summary>
     public bool MayRelay { get; init; }
 
     /// <summary>The bytes that the <see cref="WideWindowPool"/> has reserved for the call.</summary>
     public int WideWindow { get; init; }
 
-    /// <summary>The type of the responses.</summary>
+    /// <summary>
+    /// The protobuf message type of the responses, which decides whether a large one can stay encoded; null if all must be
+    /// parsed.
+    /// </summary>
     public Type? Type { get; init; }
 
     /// <summary>The prefix of the proxy's namespace; empty if it has none.</summary>
     public ReadOnlyMemory<byte> Prefix { get; init; }
 
-    /// <summary>Whether the member has begun a large response, and so has applied the request.</summary>
+    /// <summary>
+    /// Whether the member has begun to send a large response. A write has then been applied, even if the call fails afterwards.
+    /// </summary>
     public bool HasResponded { get; set; }
 
-    /// <summary>Whether a part of the current response has gone to the client.</summary>
+    /// <summary>
+    /// Whether a part of the current response has gone to the client. The call can then no longer be repeated at another member.
+    /// </summary>
     public bool IsRelayed { get; private set; }
 
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
     public bool WasEvicted { get; private set; }
 
-    /// <summary>Reads a message of a size in bytes, for <see cref="TakeReceived"/> and <see cref="TakeEncoded"/>.</summary>
+    /// <summary>
+    /// Reads a large message of <paramref name="size"/> bytes from the member, and keeps it for <see cref="TakeReceived"/> and
+    /// <see cref="TakeEncoded"/>. If the budget has no room for it, this waits, or relays it to the client in pieces.
+    /// </summary>
     /// <exception cref="RpcException">The response is too large for the budget.</exception>
     /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
     public async Task ReceiveAsync(Stream body, int size, CancellationToken cancellation)
@@ -146,7 +161,9 @@ internal sealed class ResponseMemory : IDisposable
         }
     }
 
-    /// <summary>Returns the message that was received last, once; null if there is none.</summary>
+    /// <summary>
+    /// Returns the bytes that gRPC must parse for the last large message, and forgets them; null if there are none.
+    /// </summary>
     public byte[]? TakeReceived() => Interlocked.Exchange(ref _received, null);
 
     /// <summary>

@@ -15,7 +15,8 @@ internal static class StreamWindows
     public const int Grown = 512 * 1024;
 
     /// <summary>
-    /// The fixed window in the <see cref="WideWindowPool"/>. By default, Linux's TCP sends no more per round trip.
+    /// The fixed window of the streams in the <see cref="WideWindowPool"/>. A larger one would not help, because by default
+    /// Linux's TCP sends no more than this per round trip.
     /// </summary>
     public const int Wide = 4 * 1024 * 1024;
 

@@ -16,8 +16,8 @@ namespace Quorate.Proxy.Api;
 /// budget.
 /// </summary>
 /// <remarks>
-/// Cancellations keep their normal priority, although a flood of them delays other calls. A late cancellation could release a
-/// lock that its client has requested again.
+/// A client's cancellation is passed on to the member at normal priority, although a flood of them delays other calls. If it were
+/// deferred, it could release a lock that its client has meanwhile requested again.
 /// </remarks>
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
 internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowPool? wide = null)
@@ -207,7 +207,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     }
 
     /// <summary>
-    /// Identifies the client's user. Only calls of the same user may share results, because others have other permissions.
+    /// Returns the client's token, which stands for its user; empty if it has none. Only calls with the same token may share
+    /// results, because others may have other permissions.
     /// </summary>
     public static string CallerOf(ServerCallContext context) =>
         context.RequestHeaders.GetValue("token") ?? context.RequestHeaders.GetValue("authorization") ?? "";

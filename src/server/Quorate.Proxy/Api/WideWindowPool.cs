@@ -24,7 +24,10 @@ internal sealed class WideWindowPool(EtcdClient client, Account account)
 
     private long ListAllowance => account.Budget.Limit / ListBudgetDivisor;
 
-    /// <summary>Reserves a window until the result is disposed; null if the request needs none, or there is no room.</summary>
+    /// <summary>
+    /// Reserves memory for one wide window until the result is disposed. Returns null if the request cannot have a large response
+    /// or there is no room, and the call must then use the ordinary connections.
+    /// </summary>
     public IDisposable? TryEnter(object? request) => TryReserve(AllowanceFor(request));
 
     /// <summary>Like <c>TryEnter</c>, for a snapshot or a streamed range.</summary>

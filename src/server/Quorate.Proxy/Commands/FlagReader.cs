@@ -8,7 +8,9 @@ namespace Quorate.Proxy.Commands;
 /// </summary>
 internal sealed class FlagReader(FlagSet flags)
 {
-    /// <summary>Returns the flags that the constructor of some options reads.</summary>
+    /// <summary>
+    /// Collects the definitions of a command's flags, by running the constructor of its options once and discarding the result.
+    /// </summary>
     public static FlagSet Define(Func<FlagReader, object> createOptions)
     {
         var flags = new FlagSet();
@@ -35,7 +37,10 @@ internal sealed class FlagReader(FlagSet flags)
     public IReadOnlyList<string> List(string name, string initial, string help) =>
         flags.Add(name, FlagSet.Kind.List, initial, help).List(name);
 
-    /// <summary>Endpoints are checked only when they are used, because discovery can replace them.</summary>
+    /// <summary>
+    /// Defines a flag with a list of endpoints. They are validated only when the value is read, because DNS discovery can replace
+    /// them.
+    /// </summary>
     public Lazy<IReadOnlyList<string>> Endpoints(string name, string initial, string help)
     {
         flags.Add(name, FlagSet.Kind.Endpoints, initial, help);

@@ -14,7 +14,10 @@ internal static class MemberDiscovery
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Returns the members that the SRV records name; none if the flag is not set.</summary>
+    /// <summary>
+    /// Returns the members that the SRV records name; none without --discovery-srv. Unless --insecure-discovery is set, only
+    /// those with a trusted TLS certificate are returned.
+    /// </summary>
     public static async Task<IReadOnlyList<ServiceTarget>> FindAsync(DiscoveryOptions options)
     {
         string domain = options.Domain;

@@ -127,7 +127,9 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
         return first.First(target => (choice -= target.Service.Weight) < 0);
     }
 
-    /// <summary>Tries to reach inactive members again, at a fixed interval.</summary>
+    /// <summary>
+    /// After each --retry-delay, tries to connect to the members that were unreachable. Those that accept get clients again.
+    /// </summary>
     private async Task RetryAsync(CancellationToken cancellation)
     {
         while (true)

@@ -11,7 +11,7 @@ using Quorate.Transport.NameResolution;
 
 namespace Quorate.Proxy.Hosting;
 
-/// <summary>The configuration for clients: addresses, TLS and limits.</summary>
+/// <summary>The settings of the listeners on which the proxy serves its clients: addresses, TLS and limits.</summary>
 /// <param name="Limits">The limits of HTTP/2 connections.</param>
 internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<EtcdUrl> MetricsUrls, TlsFiles Tls,
     Http2Limits Limits)
@@ -51,7 +51,9 @@ internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyLi
             tls, limits);
     }
 
-    /// <summary>Unlike a member, the proxy may listen on a host name.</summary>
+    /// <summary>
+    /// Replaces the host name in a listen URL by its IP address. Unlike a member, the proxy may be told to listen on a name.
+    /// </summary>
     private static EtcdUrl Resolve(EtcdUrl url)
     {
         if (url.IsUnix || url.Host is "" or "localhost" || IPAddress.TryParse(url.Host, out _))

@@ -14,7 +14,7 @@ internal sealed class ProxyCallObserver(IMethod method, int maxReceiveBytes, Etc
 {
     public override int MaxReceiveBytes => maxReceiveBytes;
 
-    /// <summary>Whether a call may last for any time: streams, and calls that wait for a lock or an election.</summary>
+    /// <summary>Whether a call may last indefinitely: streams, and calls that wait for a lock or an election.</summary>
     public override bool IsLongLived => method.Type != MethodType.Unary || method.Name is "Lock" or "Campaign";
 
     public override Status Started(GrpcCall call)

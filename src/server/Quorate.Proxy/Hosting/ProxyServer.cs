@@ -24,7 +24,7 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The running proxy: its listeners, its client for the members, and its registration.</summary>
 internal sealed class ProxyServer : IAsyncDisposable
 {
-    /// <summary>The size in bytes up to which etcd's proxy receives a request.</summary>
+    /// <summary>The largest request that etcd's proxy accepts, in bytes. This proxy never has a lower limit.</summary>
     private const int UsualRequestBytes = 4 * 1024 * 1024;
 
     private const int MaxRequestBytes = 1 << 30;

@@ -3,7 +3,10 @@ using Quorate.Diagnostics.Processes;
 
 namespace Quorate.Proxy.Hosting;
 
-/// <summary>Waits for a signal to terminate, so that the program can remove its registration before it ends.</summary>
+/// <summary>
+/// Cancels a token on the first signal to terminate, instead of ending the process. The proxy can then remove its registration
+/// from the cluster before it exits.
+/// </summary>
 internal sealed class TerminationSignal : IDisposable
 {
     private const int SignalBase = 128;

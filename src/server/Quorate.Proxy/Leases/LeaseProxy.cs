@@ -18,7 +18,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     Supervisor supervisor) : Lease.LeaseBase
 {
     /// <summary>
-    /// The number of streams per user. A Go member processes the renewals of a stream one at a time, so several are faster.
+    /// The number of streams to members over which one user's renewals are spread, by lease id. Go etcd processes the renewals of
+    /// a stream one at a time, so several streams are faster.
     /// </summary>
     private const int Streams = 16;
 

@@ -198,7 +198,9 @@ internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor s
         }
     }
 
-    /// <summary>Ends a stream, if it is still the current one, and reports the error to all waiting renewals.</summary>
+    /// <summary>
+    /// Ends a stream to a member, if it is still the current one, and fails all renewals that wait for a response on it.
+    /// </summary>
     private void Fail(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse>? stream, RpcException error,
         bool isMembersFault = true)
     {

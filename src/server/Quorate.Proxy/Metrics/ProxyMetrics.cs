@@ -25,9 +25,13 @@ internal sealed class ProxyMetrics
 
     public Gauge CacheKeys { get; }
 
-    /// <summary>The number of watchers that share a watch with others.</summary>
+    /// <summary>
+    /// The number of watchers that get their events from a shared watch at a member, instead of a watch of their own.
+    /// </summary>
     public Gauge Watchers { get; }
 
-    /// <summary>The number of events that were delivered to further watchers without another request to a member.</summary>
+    /// <summary>
+    /// The events that sharing has saved the members from sending: each event counts once for every watcher after the first.
+    /// </summary>
     public Counter Events { get; }
 }

@@ -61,7 +61,7 @@ internal sealed class Registration(EtcdClient client, string address, string pre
             }
             catch (JsonException)
             {
-                // The key is not a registration.
+                // This key under the prefix does not hold a proxy's registration, so leave it out of the list.
             }
         }
 

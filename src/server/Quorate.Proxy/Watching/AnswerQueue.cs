@@ -29,7 +29,9 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     private long _waiting;
     private bool _isDisposed;
 
-    /// <summary>Whether a response is being sent.</summary>
+    /// <summary>
+    /// Whether a response is being written to the client, so that the client may have received only a part of it.
+    /// </summary>
     public bool IsSending { get; private set; }
 
     /// <summary>Adds a response if there is room for it. Otherwise returns false.</summary>
@@ -77,7 +79,8 @@ internal sealed class AnswerQueue(long capacity, Account account, Action evict) 
     }
 
     /// <summary>
-    /// Passes each response to a function that sends it. Until that has finished, the response is counted.
+    /// Passes each response, in order, to a function that sends it, until cancelled. A response counts against the capacity and
+    /// the memory budget until that function has finished.
     /// </summary>
     public async Task SendAllAsync(Func<WatchResponse, bool, Task> send, CancellationToken cancellation)
     {

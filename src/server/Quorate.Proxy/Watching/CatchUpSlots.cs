@@ -14,7 +14,9 @@ internal sealed class CatchUpSlots(int count, TimeProvider time)
 
     private readonly SemaphoreSlim _free = new(count);
 
-    /// <summary>Returns the number of streams that take an eighth of a memory budget of this many bytes.</summary>
+    /// <summary>
+    /// Returns the number of slots for a memory budget of this many bytes: as many streams of 25 KiB as fit into an eighth of it.
+    /// </summary>
     public static int CountFor(long budget) => (int)Math.Min(budget / 8 / (25 << 10), int.MaxValue);
 
     public async Task<Slot> TakeAsync(CancellationToken cancellation)

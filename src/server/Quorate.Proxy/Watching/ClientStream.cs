@@ -94,7 +94,10 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
     }
 
-    /// <summary>Called once for each watcher, when it has queued its first answer or has ended without one.</summary>
+    /// <summary>
+    /// Records that a request to create a watch or to report progress has been answered, or has ended without an answer. This
+    /// makes room for another request within <c>MaxUnanswered</c>.
+    /// </summary>
     public void CountAnswer() => _unanswered.Reader.TryRead(out _);
 
     /// <summary>Called before a watcher queues its last response, so that the stream removes the watcher.</summary>
@@ -255,7 +258,10 @@ internal sealed class ClientStream(EtcdClient client, SharedWatches shared, Meta
         }
     }
 
-    /// <summary>Sends a notice for one watcher, unless it still catches up.</summary>
+    /// <summary>
+    /// Sends a progress notification for one watcher. It sends none if the watcher is still catching up on its own watch, or if
+    /// the member does not answer in time.
+    /// </summary>
     private async Task SendProgressAsync(Watcher watcher, CancellationToken cancellation)
     {
         if (watcher.Joined is { } joined && await joined.ProgressAsync(cancellation).ConfigureAwait(false) is { } header)

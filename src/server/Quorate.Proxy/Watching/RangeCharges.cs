@@ -18,7 +18,10 @@ internal sealed class RangeCharges
     private readonly Lock _lock = new();
     private readonly Dictionary<(string, ByteString), (Reservation Memory, int Watchers)> _ranges = [];
 
-    /// <summary>Counts a watcher. The first of a range pays for it, and gets false if memory is short.</summary>
+    /// <summary>
+    /// Counts a watcher of a range. The first one's account is charged for the range's stream. Returns false, and counts nothing,
+    /// if the budget has no room for that.
+    /// </summary>
     public bool TryAdd((string, ByteString) key, Account account)
     {
         lock (_lock)

@@ -37,7 +37,7 @@ internal sealed class SharedWatch
     private readonly Action<SharedWatch> _ended;
     private TaskCompletionSource<ResponseHeader> _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The response to the latest progress request.</summary>
+    /// <summary>Completes with the member's response to the latest progress request; null before the first request.</summary>
     private Task<ResponseHeader>? _asked;
     private long _requests;
     private long _delivered;

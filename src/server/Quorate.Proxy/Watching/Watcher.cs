@@ -76,7 +76,9 @@ internal sealed class Watcher
     /// <summary>The shared watch to which the watcher belongs; null while it uses its own.</summary>
     public SharedWatch? Joined { get; private set; }
 
-    /// <summary>Completed when the shared watch has ended or has dropped this watcher.</summary>
+    /// <summary>
+    /// Completed when the shared watch has ended or has dropped this watcher, which then catches up on a watch of its own.
+    /// </summary>
     public TaskCompletionSource Left { get; set; } = new();
 
     /// <summary>Returns the approximate memory of a watcher in bytes. Its keys are also in the requests to the member.</summary>
@@ -107,7 +109,10 @@ internal sealed class Watcher
         return _header;
     }
 
-    /// <summary>Returns the revision up to which a response completes the events of its watch.</summary>
+    /// <summary>
+    /// Returns the revision up to which a watch has delivered all its events with this response: that of the last event, or that
+    /// of the header if there is none.
+    /// </summary>
     private static long RevisionOf(WatchResponse response) =>
         response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : response.Header.Revision;
 
@@ -148,7 +153,8 @@ internal sealed class Watcher
     }
 
     /// <summary>
-    /// Uses its own watch until it can join the shared one. Returns false if the member has cancelled the watch.
+    /// Delivers events from a watch of its own at a member, until the watcher has joined the shared watch. Returns false if the
+    /// member has cancelled the watch instead.
     /// </summary>
     private async Task<bool> CatchUpAsync()
     {
@@ -322,7 +328,10 @@ internal sealed class Watcher
         }
     }
 
-    /// <summary>Returns the part of a response that this watcher needs; null if there is none.</summary>
+    /// <summary>
+    /// Builds the response for this watcher's client, with the events that it does not have yet. Returns null if there are none,
+    /// unless the response is a periodic progress notification that the client has asked for.
+    /// </summary>
     private WatchResponse? Select(WatchResponse response)
     {
         const long AskedFor = -1;

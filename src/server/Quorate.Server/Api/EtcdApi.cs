@@ -85,14 +85,20 @@ public sealed partial class EtcdApi
         }
     }
 
-    /// <summary>Reports to clients that watch the server's health that it is stopping, and ends endless calls.</summary>
+    /// <summary>
+    /// Reports to clients that watch the server's health that it is stopping, and signals long-lived calls, such as watches, to
+    /// end.
+    /// </summary>
     internal void Leave()
     {
         _services.Health.Close();
         _context.NoteStopping();
     }
 
-    /// <summary>Handles the HTTP/2 connections of an endpoint that serves gRPC. The web server handles all others.</summary>
+    /// <summary>
+    /// Makes Quorate's own HTTP/2 server handle the HTTP/2 connections of an endpoint that serves gRPC. Kestrel handles all other
+    /// connections.
+    /// </summary>
     public void TakeHttp2(ListenOptions endpoint) => Http2HandOver.Attach(endpoint, () => _http2);
 
     /// <summary>Handles a request to a metrics listener, which serves only metrics and health.</summary>

@@ -9,7 +9,7 @@ namespace Quorate.Server.Browser;
 /// Serves the console: pages, scripts and styles from the executable. What the pages show and do, they get from the public API
 /// with the rights of whoever is logged in.
 /// </summary>
-/// <param name="clientUrls">Returns those of all members.</param>
+/// <param name="clientUrls">Returns the client URLs of all members, to which the page connect.html is allowed to connect.</param>
 internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> clientUrls)
 {
     private const string Root = "/console/";

@@ -16,10 +16,12 @@ internal sealed class MemberTimeline
 {
     private const string TaskName = "load-samples";
 
-    /// <summary>An hour of samples.</summary>
+    /// <summary>The number of load samples that are kept: one every ten seconds, spanning an hour.</summary>
     private const int MaxSamples = 361;
 
-    /// <summary>A day of revision times.</summary>
+    /// <summary>
+    /// The number of revision times that are kept. At most one is recorded every five seconds, so they span at least a day.
+    /// </summary>
     private const int MaxTimes = 17_280;
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);
@@ -39,7 +41,10 @@ internal sealed class MemberTimeline
         member.Options.Supervisor.Observe(TaskName, member.Stopped.ContinueWith(_ => _timer.Dispose(), TaskScheduler.Default));
     }
 
-    /// <summary>Pairs of Unix seconds and the revision that the store had then, where it had changed; the latest last.</summary>
+    /// <summary>
+    /// Returns JSON with pairs of a Unix time in seconds and the store's revision at that time, oldest first. Times at which the
+    /// revision had not changed since the previous pair are left out.
+    /// </summary>
     public ReadOnlyMemory<byte> RevisionsJson() => Json(writer =>
     {
         writer.WriteStartArray("revisions");
@@ -59,7 +64,9 @@ internal sealed class MemberTimeline
         writer.WriteEndArray();
     });
 
-    /// <summary>The samples, and the prefixes that the caller may read.</summary>
+    /// <summary>
+    /// Returns JSON with the load samples of the last hour, and the load of those given prefixes that the caller may read.
+    /// </summary>
     public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller,
         IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> prefixes) => Json(writer =>
     {

@@ -19,7 +19,10 @@ public sealed partial class ServiceContext
 
     public static Exception Translate(Exception error, ServerCallContext call) => ErrorTranslation.Translate(error, call);
 
-    /// <summary>Checks what applies to every call (spec 02 §12).</summary>
+    /// <summary>
+    /// Throws if the member cannot serve a call now: it has diverged, is a learner, or lacks the leader that the caller requires
+    /// (spec 02 §12).
+    /// </summary>
     /// <param name="learnerMay">Whether learners also serve this call.</param>
     public void CheckCall(ServerCallContext call, bool learnerMay = false) =>
         new CallRules(learnerMay ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", this).CheckMember(null, call);

@@ -117,7 +117,8 @@ public static partial class EtcdProgram
         }
         catch (Exception error)
         {
-            // A bug: the exit code shows it, and the log contains the stack trace.
+            // Any other exception is a bug. Log it as a panic with its stack trace, and exit with code 2, as a Go program does
+            // after a panic.
             log.Write(LogLevel.Panic, error.Message, [("stacktrace", error.ToString())]);
             return Misused;
         }

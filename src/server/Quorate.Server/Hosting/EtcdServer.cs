@@ -69,7 +69,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
 
     internal Supervisor Supervisor => _member.Options.Supervisor;
 
-    /// <summary>Is cancelled when the member begins to end.</summary>
+    /// <summary>Cancelled when the member begins to shut down, so that background tasks end with it.</summary>
     internal CancellationToken Ending => _member.Ending;
 
     /// <summary>Whether <see cref="StopAsync"/> was called.</summary>

@@ -25,7 +25,10 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Server.Hosting;
 
-/// <summary>The steps from the flags to an <see cref="EtcdServer"/> that serves clients.</summary>
+/// <summary>
+/// Starts an <see cref="EtcdServer"/> from its flags: validates them, binds the ports, starts the member, and opens its
+/// listeners.
+/// </summary>
 internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
     private readonly ProcessState _run = new(TimeProvider.System);
@@ -52,7 +55,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <summary>Called when a member with --join and no data begins to wait, for its address or for its cluster.</summary>
     public Action? Waiting { get; init; }
 
-    /// <summary>Whether a start with --join returns only when the member is no learner any more.</summary>
+    /// <summary>
+    /// Whether a start with --join returns only after the member has been promoted from learner to voter, unless it is meant to
+    /// stay a learner.
+    /// </summary>
     public bool WaitsForVote { get; init; }
 
     /// <summary>Repeats the start of an embedded member until it serves. The program etcd has its own loop.</summary>
@@ -68,7 +74,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         return server;
     }
 
-    /// <summary>Makes one attempt. Returns null if the data directory has changed, so that another one must follow.</summary>
+    /// <summary>
+    /// Makes one attempt to start the server. Returns null if the caller must try again, because data has appeared in the empty
+    /// data directory, or the member has discarded its data.
+    /// </summary>
     public async Task<EtcdServer?> TryStartAsync(CancellationToken cancellation)
     {
         FairScheduler.Shared.Prepare();
@@ -224,7 +233,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         }
     }
 
-    /// <summary>Fills in the URLs that the flags leave open.</summary>
+    /// <summary>
+    /// Returns the options with the listen and advertise URLs that the flags leave out. With a cluster secret, it also switches
+    /// the URLs to https.
+    /// </summary>
     private async Task<EtcdOptions> ChooseAddressesAsync(EtcdOptions options, CancellationToken cancellation)
     {
         if (options.Join.IsUsed && _completed is null)

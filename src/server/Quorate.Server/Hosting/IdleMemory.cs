@@ -21,16 +21,27 @@ internal static class IdleMemory
     /// </summary>
     private const long MostManagedInUse = 24 << 20;
 
-    /// <summary>A member that allocates fewer bytes per round counts as idle.</summary>
+    /// <summary>
+    /// A member that allocates fewer bytes than this in a round of ten seconds counts as idle. Its heap is compacted if it has
+    /// grown and is at most <c>MostManaged</c>.
+    /// </summary>
     private const long IdleAllocations = 2 << 20;
 
-    /// <summary>A member that allocates fewer bytes per round counts as quiet.</summary>
+    /// <summary>
+    /// A member that allocates fewer bytes than this in a round of ten seconds counts as quiet, although requests may still
+    /// arrive. Its heap is compacted if it has grown and is at most <c>MostManagedInUse</c>.
+    /// </summary>
     private const long QuietAllocations = 24 << 20;
 
-    /// <summary>In a quiet member, the young generation is collected once it has this many bytes.</summary>
+    /// <summary>
+    /// If the runtime has made no collection during a tick of two seconds, one is forced once this many bytes have been allocated
+    /// since the last.
+    /// </summary>
     private const long QuietGarbage = 3 << 20;
 
-    /// <summary>The least growth that is worth a full collection, in bytes.</summary>
+    /// <summary>
+    /// The heap is compacted again only after it has grown by this many bytes, and by half of its size after the last attempt.
+    /// </summary>
     private const long Growth = 12 << 20;
 
     private const int TicksPerRound = 5;
@@ -103,7 +114,10 @@ internal static class IdleMemory
         return GC.GetTotalAllocatedBytes() - start;
     }
 
-    /// <summary>Compacts the heap unless it is larger than a limit. Returns its size afterwards.</summary>
+    /// <summary>
+    /// Compacts the managed heap unless it is larger than a limit, and trims the native heap. Returns the size of the compacted
+    /// heap or, if it was too large, its committed bytes.
+    /// </summary>
     private static long Compact(long limit)
     {
         bool isSmall = GC.GetTotalMemory(forceFullCollection: false) <= limit;

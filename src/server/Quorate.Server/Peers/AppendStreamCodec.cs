@@ -160,7 +160,10 @@ internal sealed class AppendStreamCodec
         return true;
     }
 
-    /// <summary>Reads a length. Returns false unless that many bytes follow it.</summary>
+    /// <summary>
+    /// Reads the 8-byte length of the next entry or message. Returns false if the length or that many bytes after it have not
+    /// arrived yet.
+    /// </summary>
     private static bool TryReadLength(ref SequenceReader<byte> reader, out int length)
     {
         bool isRead = TryReadNumber(ref reader, out ulong number);

@@ -11,7 +11,9 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket, ownsSocket: true)
 {
-    /// <summary>Marks a request whose connection is to be of this kind.</summary>
+    /// <summary>
+    /// An option of an HTTP request that makes <c>ConnectAsync</c> open a blocking connection for it, instead of an ordinary one.
+    /// </summary>
     public static readonly HttpRequestOptionsKey<bool> IsWanted = new(nameof(BlockingSocketStream));
 
     private readonly byte[] _buffer = GC.AllocateUninitializedArray<byte>(64 * 1024);
@@ -53,7 +55,10 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
             return buffer.Length;
         }, cancellationToken));
 
-    /// <summary>The dialer closes the socket after a cancellation, which ends the thread.</summary>
+    /// <summary>
+    /// Connects with a blocking call on a separate thread. After a cancellation the dialer closes the socket, which ends that
+    /// call.
+    /// </summary>
     private static Task AttemptAsync(Socket socket, EndPoint target, CancellationToken cancellation) =>
         PeerThread.RunAsync("peer-dialer", () =>
         {

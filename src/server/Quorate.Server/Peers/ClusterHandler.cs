@@ -12,7 +12,10 @@ using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Requests of other members about the cluster and its data (spec 04 §4.3, §4.4, §4.7, §4.8).</summary>
+/// <summary>
+/// Handles the HTTP requests of other members for the member list, the promotion of a learner, the state of a downgrade, and the
+/// hash of the keys (spec 04 §4.3, §4.4, §4.7, §4.8).
+/// </summary>
 internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
     public async Task GetMembersAsync(HttpContext context)

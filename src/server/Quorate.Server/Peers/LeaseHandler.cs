@@ -9,7 +9,7 @@ using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Requests about leases that followers forward to the leader (spec 04 §4.6).</summary>
+/// <summary>Handles the lease renewals and TTL queries that followers forward to the leader over HTTP (spec 04 §4.6).</summary>
 internal sealed class LeaseHandler(IMember member)
 {
     private const string Malformed = "error unmarshalling request";

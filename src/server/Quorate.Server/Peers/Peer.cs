@@ -72,7 +72,7 @@ internal sealed class Peer : IAsyncDisposable
 
     public bool IsRemote { get; }
 
-    /// <summary>Null if the transport does not belong to a member with a database.</summary>
+    /// <summary>Copies a large database to this peer ahead of a snapshot; null if there is no local database.</summary>
     public PreCopy? PreCopy { get; }
 
     /// <inheritdoc cref="IPeerTransport.HonoursProposalTerms"/>
@@ -90,7 +90,7 @@ internal sealed class Peer : IAsyncDisposable
     /// <summary>The URL that worked last, or the next one to try.</summary>
     public string Url => ToHttp(UrlAt(Volatile.Read(ref _url)));
 
-    /// <summary>Computed from the elapsed time, so that changes of the system clock do not affect it.</summary>
+    /// <summary>When the peer connected; null if it is not connected. Its age is unaffected by clock changes.</summary>
     public DateTimeOffset? ActiveSince => Interlocked.Read(ref _activeSince) is not 0 and long stamp
         ? _transport.Time.GetUtcNow() - _transport.Time.GetElapsedTime(stamp) : null;
 
@@ -112,7 +112,7 @@ internal sealed class Peer : IAsyncDisposable
         }
     }
 
-    /// <summary>Called after a failure: the next request uses the next URL.</summary>
+    /// <summary>Marks the peer as disconnected after a failure, and makes the next request use its next URL.</summary>
     /// <param name="reason">The error, for the log.</param>
     public void SetInactive(string reason) => SetInactive(reason, Volatile.Read(ref _url));
 
@@ -186,7 +186,7 @@ internal sealed class Peer : IAsyncDisposable
         }
     }
 
-    /// <summary>Sets a stream that the peer has opened, and closes the previous one.</summary>
+    /// <summary>Creates the writer for a stream that the peer has opened, and closes the last one of its kind.</summary>
     public OutgoingStream Attach(bool isAppendStream)
     {
         var stream = new OutgoingStream(isAppendStream, _counters.SentBytes);

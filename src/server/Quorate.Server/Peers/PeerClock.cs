@@ -9,7 +9,7 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal static class PeerClock
 {
-    /// <summary>A larger difference is logged.</summary>
+    /// <summary>A larger difference between the two clocks is logged as a warning.</summary>
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(1);
 
     /// <summary>Logs a difference of more than a second.</summary>

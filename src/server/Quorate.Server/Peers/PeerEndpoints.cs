@@ -22,13 +22,15 @@ public sealed class PeerEndpoints
     /// <summary>Where a member that has lost its database requests another member's.</summary>
     internal const string DatabaseRequestPath = "/quorate/database/request";
 
-    /// <summary>Receives some pages of a <see cref="PreCopy"/>.</summary>
+    /// <summary>The path at which a member receives a batch of database pages of a <see cref="PreCopy"/>.</summary>
     internal const string PagesPath = "/quorate/snapshot/pages";
 
-    /// <summary>Receives the snapshot with the last pages of a <see cref="PreCopy"/>.</summary>
+    /// <summary>
+    /// The path at which a member receives the snapshot together with the last pages of a <see cref="PreCopy"/>.
+    /// </summary>
     internal const string FinishPath = "/quorate/snapshot/finish";
 
-    /// <summary>How long the sender of a body may send nothing.</summary>
+    /// <summary>How long the sender of a POST request's body may send nothing before the read fails.</summary>
     internal static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
     private readonly IMember _member;

@@ -15,13 +15,18 @@ internal static class PeerHeaders
     /// <summary>The applied index of the member that sends a list of members. etcd's members do not send it.</summary>
     public const string AppliedIndex = "X-Quorate-Applied-Index";
 
-    /// <summary>The lineage of the sender, beside its cluster id. Members without one do not send it.</summary>
+    /// <summary>
+    /// The lineage of the sender, which tells apart clusters that have the same cluster id but different histories. Members
+    /// without one do not send it.
+    /// </summary>
     public const string Lineage = "X-Quorate-History";
 
     /// <summary>In a list of members: the ancestors of its sender's lineage.</summary>
     public const string Ancestors = "X-Quorate-Ancestors";
 
-    /// <summary>In a list of members: what its sender knows about the member that asked for it.</summary>
+    /// <summary>
+    /// In a response to /members: the <c>MembershipStatus</c> that the responder knows for the member that asked.
+    /// </summary>
     public const string Standing = "X-Quorate-Standing";
 
     /// <summary>In a list of members: the settings of its sender that should be the same on all members.</summary>
@@ -49,7 +54,7 @@ internal static class PeerHeaders
     /// <summary>A random token in a request for a database. The transfer of the database has to contain it.</summary>
     public const string DatabaseToken = "X-Quorate-Database-Token";
 
-    /// <summary>The lowest supported cluster version, which is the same in every etcd version.</summary>
+    /// <summary>The value of the header X-Min-Cluster-Version, which is the same in every etcd version.</summary>
     public const string LowestCluster = "3.0.0";
 
     /// <summary>Returns the first value of a header; null if it is missing.</summary>

@@ -182,7 +182,7 @@ public sealed partial class PeerTransport : IPeerTransport
     internal Peer? Find(ulong id) => _peers.GetValueOrDefault(id);
 
     /// <summary>
-    /// Whether a message may reach the core: it must be for this member, and not from a removed one (spec 04 §4.1).
+    /// Whether a received message may be passed to Raft: it must be for this member, and not from a removed one (spec 04 §4.1).
     /// </summary>
     internal bool MayReceive(Message message) => message.To == Identity.Id && !Handler.IsRemoved(message.From);
 
@@ -203,7 +203,10 @@ public sealed partial class PeerTransport : IPeerTransport
         return request;
     }
 
-    /// <summary>Whether a peer has another lineage than this member. If so, logs that at intervals.</summary>
+    /// <summary>
+    /// Whether a peer must be refused because its lineage differs from this member's: it has the same cluster id, but another
+    /// history. If so, this logs an error, at most every 30 seconds for each peer.
+    /// </summary>
     internal bool RefusesLineage(ulong peer, string url, Lineage? lineage)
     {
         if (!Lineage.Differ(lineage, Handler.Lineage))
@@ -234,7 +237,10 @@ public sealed partial class PeerTransport : IPeerTransport
         return error.Message.Contains(cause, StringComparison.Ordinal) ? error.Message : cause;
     }
 
-    /// <summary>Whether a request has failed. .NET also reports a socket that epoll refuses as a lack of memory.</summary>
+    /// <summary>
+    /// Whether an exception means that a request to a peer has failed, rather than a bug. That includes
+    /// <c>OutOfMemoryException</c>, which .NET throws if epoll refuses a socket.
+    /// </summary>
     internal static bool IsFailure(Exception error) =>
         error is HttpRequestException or IOException or OperationCanceledException or UriFormatException
             or InvalidOperationException or ObjectDisposedException or NotSupportedException or OutOfMemoryException;

@@ -24,10 +24,16 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// </summary>
     public const long LeastSize = 16 << 20;
 
-    /// <summary>How long both sides keep an interrupted copy.</summary>
+    /// <summary>
+    /// How long both sides keep an interrupted copy so that it can be resumed. After that, the next one starts from the
+    /// beginning.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(15);
 
-    /// <summary>How long a receiver may take for a part. Its disk may be slow.</summary>
+    /// <summary>
+    /// How long a receiver may take to accept one part of the database before the transfer fails. It is long because its disk may
+    /// be slow.
+    /// </summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
     /// <summary>The number of bytes that are read in one transaction.</summary>
@@ -149,7 +155,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         _turn.Release();
     }
 
-    /// <summary>Replaces the part by the next one. Returns false if that is the last, which completes the file.</summary>
+    /// <summary>
+    /// Overwrites <paramref name="part"/> with the next pages to send. Returns false if it is the last part, which then also has
+    /// the records that complete the file.
+    /// </summary>
     private static bool ReadOrFinish(IncrementalCopy pages, BoltReadTransaction state, MemoryStream part)
     {
         part.SetLength(0);
@@ -277,7 +286,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
         else if (response.StatusCode == HttpStatusCode.Conflict)
         {
-            // The receiver does not have the file of this copy.
+            // The receiver does not have the file of this copy, so the next attempt must begin a new one.
             EndSession();
         }
         else if (response.StatusCode == HttpStatusCode.InsufficientStorage)

@@ -8,7 +8,10 @@ using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Raft messages and streams from other members (spec 04 §4.1, §4.2).</summary>
+/// <summary>
+/// Handles the HTTP requests with which other members post a Raft message, or open a stream to receive this member's messages
+/// (spec 04 §4.1, §4.2).
+/// </summary>
 internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
     public async Task PostMessageAsync(HttpContext context)

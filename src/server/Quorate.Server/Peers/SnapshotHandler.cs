@@ -12,7 +12,10 @@ using static Quorate.Server.Peers.PeerHttp;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Snapshots and databases from and for other members (spec 04 §6).</summary>
+/// <summary>
+/// Handles the HTTP requests with which a leader sends this member a snapshot, and those with which a member that has lost its
+/// database asks for a copy (spec 04 §6).
+/// </summary>
 internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderCheck senders)
 {
     private const string UnknownCopy = "this member does not have the earlier pages of the database";

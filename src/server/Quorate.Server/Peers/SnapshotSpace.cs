@@ -8,7 +8,9 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class SnapshotSpace(IFileSystem files, string directory, TimeProvider time)
 {
-    /// <summary>After a transfer has filled the disk, the next one needs this many more free bytes.</summary>
+    /// <summary>
+    /// After a transfer has filled the disk, the next one needs this many more free bytes than that one had at its start.
+    /// </summary>
     private const long Step = 16 << 20;
 
     /// <summary>

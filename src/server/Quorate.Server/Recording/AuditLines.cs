@@ -52,7 +52,9 @@ internal sealed class AuditLines(string member)
         Raw("}\n"u8);
     }
 
-    /// <summary>Adds a line about the log itself.</summary>
+    /// <summary>
+    /// Adds a line about the audit log itself: that it has started or stopped, or how many records it has lost.
+    /// </summary>
     public void AddEvent(DateTime time, string name, long count = 0)
     {
         Begin(time);

@@ -8,7 +8,9 @@ namespace Quorate.Server.Recording;
 /// </summary>
 internal sealed class AuditLog : IAsyncDisposable
 {
-    /// <summary>The memory of the records that may wait, in bytes.</summary>
+    /// <summary>
+    /// The maximum memory of the records that wait to be written, in bytes. Further records are dropped and counted as lost.
+    /// </summary>
     public const int MaxWeight = 8 * 1024 * 1024;
 
     private const int WriteSize = 64 * 1024;
@@ -46,7 +48,10 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>The number of records that were lost since the start.</summary>
     public long Lost => Interlocked.Read(ref _lost);
 
-    /// <summary>Returns the error of the first write; null if it has succeeded or is stalled.</summary>
+    /// <summary>
+    /// Waits up to two seconds for the first write to the output, and returns its error; null if it has succeeded or is still
+    /// blocked.
+    /// </summary>
     public async Task<Exception?> FindErrorAsync()
     {
         await ((Task)_opened.Task.WaitAsync(s_patience, _time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -158,7 +163,10 @@ internal sealed class AuditLog : IAsyncDisposable
         Flush(records);
     }
 
-    /// <summary>Writes the collected lines, which begin with the due events. Returns the error, if any.</summary>
+    /// <summary>
+    /// Writes the collected lines to the output, and returns the error, if any. After an error the lines are discarded, and their
+    /// <paramref name="records"/> are counted as lost.
+    /// </summary>
     private Exception? Flush(int records)
     {
         try

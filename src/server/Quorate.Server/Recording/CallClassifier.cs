@@ -4,7 +4,10 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Decides which calls of one method are worth a record.</summary>
+/// <summary>
+/// Classifies the calls of one gRPC method as writes, deletions, administrative calls, logins or failures. That decides whether a
+/// call is kept among the recent calls and written to the audit log.
+/// </summary>
 internal sealed class CallClassifier(RpcEffect effect)
 {
     /// <summary>Whether a change can take effect although its call has ended in this way.</summary>

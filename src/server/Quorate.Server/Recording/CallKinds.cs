@@ -2,7 +2,9 @@ using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>The reasons to keep a record: a set of <see cref="Kind"/>.</summary>
+/// <summary>
+/// The reasons for which a call is kept among the recent calls, as a set of flags with one bit for each <see cref="Kind"/>.
+/// </summary>
 [Flags]
 internal enum CallKinds
 {

@@ -11,7 +11,7 @@ namespace Quorate.Server.Recording;
 /// </summary>
 internal sealed class CallRecorder
 {
-    /// <summary>The number of keys that are kept of a call that has changed none.</summary>
+    /// <summary>The record of a call that has neither written nor deleted keys lists at most this many of them.</summary>
     private const int UnchangedKeys = 16;
 
     private readonly IMember _member;

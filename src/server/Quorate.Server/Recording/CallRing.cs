@@ -20,7 +20,9 @@ internal sealed class CallRing(Kind kind, int weight, bool collapses = false)
 
     public Kind Kind => kind;
 
-    /// <summary>The time of the newest discarded record.</summary>
+    /// <summary>
+    /// The time of the newest record that was discarded, so calls up to then may be missing; null if none was discarded.
+    /// </summary>
     public DateTime? Horizon { get; private set; }
 
     /// <summary>Returns the entries, the oldest first.</summary>

@@ -48,14 +48,18 @@ internal static class CallSubjects
         _ => "",
     };
 
-    /// <summary>Bounds a text that a client has chosen, and makes it valid Unicode.</summary>
+    /// <summary>
+    /// Shortens a text that a client has chosen to at most <c>MaxText</c> characters, and replaces unpaired surrogates.
+    /// </summary>
     public static string Truncate(string text)
     {
         text = text.Length > MaxText ? text[..(MaxText - 3)] + "..." : text;
         return Ascii.IsValid(text) ? text : Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text));
     }
 
-    /// <summary>Leaves out the credentials that a URL may have.</summary>
+    /// <summary>
+    /// Joins URLs with commas. Everything up to the last @ of a URL is left out, because it may contain a password.
+    /// </summary>
     private static string HostsOf(IEnumerable<string> urls) =>
         string.Join(',', urls.Select(url => url[(url.LastIndexOf('@') + 1)..]));
 

@@ -8,10 +8,12 @@ namespace Quorate.Server.Recording;
 /// </summary>
 internal sealed class Fingerprint : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
 {
-    /// <summary>Compares paths in dictionaries.</summary>
+    /// <summary>Compares byte arrays by their content. It also lets a dictionary look up a span without copying it.</summary>
     public static readonly Fingerprint Comparer = new();
 
-    /// <summary>2^64 divided by the golden ratio.</summary>
+    /// <summary>
+    /// 2^64 divided by the golden ratio, the usual constant of multiplicative hashing, which spreads similar inputs widely.
+    /// </summary>
     private const ulong Multiplier = 0x9e3779b97f4a7c15;
 
     private static readonly ulong s_salt = (ulong)Random.Shared.NextInt64();

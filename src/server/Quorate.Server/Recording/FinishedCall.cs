@@ -46,7 +46,10 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
 
     public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) Phases { get; init; }
 
-    /// <summary>Whether its keys are those of a lease, which the caller has not named.</summary>
+    /// <summary>
+    /// Whether the call has revoked a lease, or stands for its expiry. Its keys are then those of the lease, which no request has
+    /// named.
+    /// </summary>
     public bool EndsLease => Method is "LeaseRevoke" or "LeaseExpire";
 
     /// <summary>Estimates the memory that the record keeps alive, in bytes.</summary>

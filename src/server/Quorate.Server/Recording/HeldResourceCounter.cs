@@ -113,7 +113,9 @@ internal sealed class HeldResourceCounter(string? reader)
 
     private Holder? Find(Caller caller) => Find((caller.User, caller.Host));
 
-    /// <summary>Returns null for a caller whom the reader may not see.</summary>
+    /// <summary>
+    /// Returns the counters for a user and host, and creates them if necessary; null if the reader may not see that user.
+    /// </summary>
     private Holder? Find((string User, string Host) caller) => reader is not null && caller.User != reader ? null
         : CollectionsMarshal.GetValueRefOrAddDefault(_holders, caller, out _) ??=
             new Holder { User = CallSubjects.Truncate(caller.User), Host = caller.Host };

@@ -17,7 +17,8 @@ internal sealed class HotKeys
     private const int Ways = 4;
 
     /// <summary>
-    /// A finished slice keeps only this many of its busiest keys, so a key's figures over several slices are lower bounds.
+    /// The number of busiest keys that are reported for one five-second slice of the load statistics. Others are left out, so a
+    /// key's figures over several slices are lower bounds.
     /// </summary>
     private const int MaxRows = 16;
 

@@ -1,6 +1,6 @@
 namespace Quorate.Server.Recording;
 
-/// <summary>Where the audit log goes. Its methods may block for any time.</summary>
+/// <summary>The destination of the audit log, such as a file or standard output. Its methods may block indefinitely.</summary>
 internal interface IAuditOutput : IDisposable
 {
     /// <summary>Writes all lines or, where that can be arranged, none.</summary>

@@ -69,7 +69,9 @@ internal sealed class LoadMeter(TimeProvider time)
         }
     }
 
-    /// <summary>Counts load that is about no key.</summary>
+    /// <summary>
+    /// Counts load that concerns no particular key, so it is added only to the figures of its caller and method.
+    /// </summary>
     public void Add(Caller caller, string method, in LoadSum load)
     {
         lock (_lock)
@@ -79,12 +81,15 @@ internal sealed class LoadMeter(TimeProvider time)
         }
     }
 
-    /// <summary>Counts the watchers of a stream in all reports until it is forgotten.</summary>
+    /// <summary>Registers a watch stream, so that reports include its watchers until <c>Forget</c> is called.</summary>
     public void Track(WatchStream stream, Func<Caller> caller) => _streams[stream] = caller;
 
     public void Forget(WatchStream stream) => _streams.TryRemove(stream, out _);
 
-    /// <summary>Sums the slices that the window touches, and the present watchers.</summary>
+    /// <summary>
+    /// Returns the load of all five-second slices that overlap the last <paramref name="window"/>, together with the watchers
+    /// that are open now.
+    /// </summary>
     public LoadReport Report(TimeSpan window)
     {
         var watchers = new Trees();

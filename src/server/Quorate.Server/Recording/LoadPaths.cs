@@ -5,8 +5,9 @@ using Quorate.Fairness;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// The paths of the two load trees. A prefix path is the folder of a key. A caller path has three levels: the user, the host,
-/// and the method with the key's top folder.
+/// Builds and splits the paths under which load is summed in the tree of prefixes and in that of callers. A prefix path is the
+/// folder of a key, that is, its beginning up to a slash. A caller path has three levels: the user, the host, and the method with
+/// the first two levels of the key's folder.
 /// </summary>
 internal static class LoadPaths
 {
@@ -19,7 +20,10 @@ internal static class LoadPaths
     /// <summary>Ends each text of a caller path. It does not occur in UTF-8.</summary>
     private const byte End = 0xff;
 
-    /// <summary>Returns the first levels of a key's folder. A slash at the beginning is no level.</summary>
+    /// <summary>
+    /// Returns the beginning of a key up to and including its last slash, but at most this many levels: "/a/b/" for "/a/b/c/d"
+    /// and two levels. A leading slash does not count as a level.
+    /// </summary>
     public static ReadOnlySpan<byte> FolderOf(ReadOnlySpan<byte> key, int levels = MaxLevels)
     {
         key = key[..Math.Min(key.Length, MaxPart)];

@@ -4,7 +4,7 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>A member's load during some time.</summary>
+/// <summary>A member's load during a recent period, summed by caller, by key prefix and for the busiest keys.</summary>
 internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers, IEnumerable<LoadRow> prefixes,
     IEnumerable<LoadRow> keys)
 {
@@ -12,7 +12,10 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
     private const int MaxMethods = 16;
     private const int MaxKeys = 200;
 
-    /// <summary>Returns the load of each prefix without that of the longer ones that are listed.</summary>
+    /// <summary>
+    /// Returns the busiest prefixes, each with the load that remains after that of the longer ones among them is subtracted. So
+    /// no call is counted twice.
+    /// </summary>
     public IEnumerable<LoadRow> OwnLoadOfPrefixes()
     {
         LoadRow[] rows = Largest(prefixes);

@@ -2,7 +2,10 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>The figures of a <see cref="Load"/>, as a value.</summary>
+/// <summary>
+/// Sums of calls, bytes, time and watchers. It has the fields of the protobuf message <see cref="Load"/>, but is a struct, so
+/// adding to it allocates nothing.
+/// </summary>
 internal readonly record struct LoadSum(long Calls = 0, long Writes = 0, long Errors = 0, long RequestBytes = 0,
     long ResponseBytes = 0, long Ticks = 0, long Watchers = 0, long Conflicts = 0)
 {
@@ -16,7 +19,9 @@ internal readonly record struct LoadSum(long Calls = 0, long Writes = 0, long Er
         a.Errors - b.Errors, a.RequestBytes - b.RequestBytes, a.ResponseBytes - b.ResponseBytes, a.Ticks - b.Ticks,
         a.Watchers - b.Watchers, a.Conflicts - b.Conflicts);
 
-    /// <summary>Returns the largest of its shares of the calls, the bytes, the time and the watchers.</summary>
+    /// <summary>
+    /// Returns this load's fraction of a total, by whichever measure gives the highest: calls, bytes, time or watchers.
+    /// </summary>
     public double ShareOf(in LoadSum total) => Math.Max(
         Math.Max(Share(Calls, total.Calls), Share(Bytes, total.Bytes)),
         Math.Max(Share(Ticks, total.Ticks), Share(Watchers, total.Watchers)));

@@ -39,7 +39,10 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
         _root.Sum += load;
     }
 
-    /// <summary>Returns the sums, beginning with the root. Of many paths, it leaves out the smallest.</summary>
+    /// <summary>
+    /// Returns the sum of each path, beginning with the root. If there are more than 512 paths, those with at most 1/2048 of the
+    /// load are left out.
+    /// </summary>
     public LoadRow[] ToRows()
     {
         Settle();

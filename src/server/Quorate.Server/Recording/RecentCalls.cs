@@ -6,8 +6,8 @@ using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 namespace Quorate.Server.Recording;
 
 /// <summary>
-/// The latest records of each kind. Each kind has its own share of memory, so that a flood of puts or refusals displaces no
-/// deletion. It is thread-safe.
+/// Keeps the records of a member's latest calls in memory, by kind: writes, deletions, failures and so on. Each kind has its own
+/// share of memory, so that a flood of puts or refusals displaces no deletion. It is thread-safe.
 /// </summary>
 internal sealed class RecentCalls(TimeProvider time)
 {

@@ -7,7 +7,7 @@ namespace Quorate.Server.Recording;
 /// <param name="End">As in a request: empty for a single key, and a zero byte for no end.</param>
 internal readonly record struct RecordedAccess(Action Action, ByteString Key, ByteString End)
 {
-    /// <summary>Longer keys are truncated in records, in bytes.</summary>
+    /// <summary>The length in bytes above which a key is truncated in the record of a call.</summary>
     public const int MaxKey = 1024;
 
     /// <summary>The number of keys that a deletion has removed.</summary>

@@ -41,22 +41,28 @@ public sealed record ApiOptions
     /// <summary>Whether to log every unary call, not only slow ones.</summary>
     public bool LogsCalls { get; init; }
 
-    /// <summary>Unary calls that take longer are logged.</summary>
+    /// <summary>Unary calls that take longer than this are logged with a warning.</summary>
     public TimeSpan SlowCall { get; init; } = TimeSpan.FromMilliseconds(300);
 
     /// <summary>Whether to serve the console to browsers.</summary>
     public ConsoleMode Console { get; init; } = ConsoleMode.Off;
 
-    /// <summary>Where changes and refusals are written; null for nowhere.</summary>
+    /// <summary>The audit log, which gets a line for each change, login and refused call; null if there is none.</summary>
     internal AuditLog? Audit { get; init; }
 
     /// <summary>Limits on what a client may do in one HTTP/2 connection.</summary>
     internal Http2Limits Http2 { get; init; } = new();
 
-    /// <summary>The accounts and their memory budget; null to derive the budget from the memory of the process.</summary>
+    /// <summary>
+    /// The accounts to which callers' use of time and memory is charged; null to create them with a budget that is derived from
+    /// the member's memory.
+    /// </summary>
     internal Accounts? Accounts { get; init; }
 
-    /// <summary>How locks and elections wait for events. The simulator polls instead, because it has only one thread.</summary>
+    /// <summary>
+    /// The function with which Lock and Election calls wait for the next output of a watch. The simulator replaces it by one that
+    /// polls, because it has only one thread.
+    /// </summary>
     internal Func<WatchStream, CancellationToken, ValueTask<WatchOutput?>> ReadLockWatch { get; init; } =
         static (stream, cancellation) => stream.ReadAsync(cancellation);
 }

@@ -74,7 +74,9 @@ internal sealed class CallRules(string fullName, ServiceContext services)
     /// </summary>
     public Task RunStreamAsync(Func<Task> handler, ServerCallContext call) => OutcomeAsync(handler, call).Unwrap();
 
-    /// <summary>Returns a handler that runs another one under these rules.</summary>
+    /// <summary>
+    /// Wraps the handler of a bidirectional stream, so that each call is checked first and its errors are translated.
+    /// </summary>
     public DuplexStreamingServerMethod<TRequest, TResponse> Around<TRequest, TResponse>(
         DuplexStreamingServerMethod<TRequest, TResponse> handler)
         where TRequest : class

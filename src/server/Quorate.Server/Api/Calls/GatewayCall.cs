@@ -74,7 +74,9 @@ internal sealed class GatewayCall : ClientCall
         }
     }
 
-    /// <summary>Counts a request as memory of the call, in place of the one before it.</summary>
+    /// <summary>
+    /// Charges the memory budget for the call's current request of this many bytes, and releases the charge for the previous one.
+    /// </summary>
     /// <exception cref="RpcException">Memory is short.</exception>
     public void HoldRequest(long size)
     {
@@ -84,7 +86,9 @@ internal sealed class GatewayCall : ClientCall
         _requestSize = size;
     }
 
-    /// <summary>Begins to count memory of a response. If the budget takes it back, the request is aborted.</summary>
+    /// <summary>
+    /// Creates an empty reservation in the memory budget for a response. If the budget evicts it, the HTTP request is aborted.
+    /// </summary>
     public Reservation ReserveOutput() =>
         Account.Reserve(_http.Features.Get<IHttpRequestLifetimeFeature>() is { } request ? request.Abort : null);
 

@@ -47,7 +47,10 @@ internal sealed class LongLivedCall : IDisposable
         Count(1);
     }
 
-    /// <summary>Returns null for a method whose calls end by themselves.</summary>
+    /// <summary>
+    /// Starts to watch for reasons to end a call, until the result is disposed. Returns null for a method whose calls end by
+    /// themselves.
+    /// </summary>
     public static LongLivedCall? Begin(RpcMethod method, ServiceContext services, ServerCallContext call) =>
         method.IsLongLived && call is ClientCall client ? new LongLivedCall(method, services, client) : null;
 

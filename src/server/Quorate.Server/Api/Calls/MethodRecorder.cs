@@ -24,7 +24,9 @@ internal sealed class MethodRecorder(IMethod method, MemberMetrics all, ServiceC
     /// </summary>
     private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
 
-    /// <summary>Whether the load is counted message by message, because a call may last for days.</summary>
+    /// <summary>
+    /// Whether the method is a stream that may last for days. Its load is then counted with each message, not when the call ends.
+    /// </summary>
     private readonly bool _isLongLivedStream = RpcMethod.All[method.FullName].IsLongLivedStream;
 
     private readonly bool _waitsForOthers = RpcMethod.All[method.FullName].WaitsForOthers;

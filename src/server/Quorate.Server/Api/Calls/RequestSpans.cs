@@ -10,7 +10,9 @@ namespace Quorate.Server.Api.Calls;
 /// <summary>Creates trace spans for requests, within the span of their call (spec 06 §16).</summary>
 internal static class RequestSpans
 {
-    /// <summary>The name of the source of all the server's spans.</summary>
+    /// <summary>
+    /// The name of the <c>ActivitySource</c> of all the server's trace spans, to which a listener must subscribe.
+    /// </summary>
     public const string Source = "go.etcd.io/etcd";
 
     private static readonly ActivitySource s_source = new(Source);

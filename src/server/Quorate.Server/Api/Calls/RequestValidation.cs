@@ -144,7 +144,8 @@ internal static class RequestValidation
                 or RequestOp.RequestOneofCase.RequestDeleteRange ? 1 : 0;
         }
 
-        // Most transactions write a single key. They do not need the sets below.
+        // Only a branch with several puts, a deletion or a nested transaction gets the full check, which allocates sets of keys.
+        // Most transactions write a single key, and skip it.
         if (others > 0 || puts > 1)
         {
             CheckDuplicates(branch, out _, out _);
@@ -152,7 +153,8 @@ internal static class RequestValidation
     }
 
     /// <summary>
-    /// Checks one branch for keys that are written twice. The order of the steps affects what is allowed (spec 02 §5.3).
+    /// Throws if a branch puts a key twice, or both puts and deletes it, and returns the keys that it puts and deletes. The order
+    /// of nested transactions affects which conflicts are found, as in etcd (spec 02 §5.3).
     /// </summary>
     private static void CheckDuplicates(RepeatedField<RequestOp> branch, out HashSet<ByteString> puts, out DeletedKeys deletes)
     {

@@ -31,7 +31,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     private const int ListSize = 32 * 1024;
 
-    /// <summary>Limits the log entries that one write can cause while users or roles keep changing.</summary>
+    /// <summary>
+    /// The maximum number of times that one write is proposed. It is proposed again whenever a change of users or roles is
+    /// applied before it.
+    /// </summary>
     private const int MaxProposals = 20;
 
     private readonly RequestTimes _times = new(member.Options.Metrics);
@@ -41,12 +44,14 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
     public IMember Member => member;
 
-    /// <summary>The durations of whole requests.</summary>
+    /// <summary>The histograms of how long requests take, by their type and whether they have succeeded.</summary>
     public RequestTimes Times => _times;
 
     public ApiOptions Options => options;
 
-    /// <summary>What the callers use of the server's time and memory.</summary>
+    /// <summary>
+    /// The accounts to which each caller's use of processor time and memory is charged, so that both are shared fairly.
+    /// </summary>
     internal Accounts Accounts => AccountFinder.Accounts;
 
     /// <summary>Finds the account of each call.</summary>
@@ -62,10 +67,12 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         NameOfCertificate = CommonName.OrEmpty,
     };
 
-    /// <summary>The limits of users and prefixes.</summary>
+    /// <summary>
+    /// Enforces the limits that an administrator has set for users and key prefixes, such as on bytes, keys or watchers.
+    /// </summary>
     internal TenantLimits Limits { get; } = new(member);
 
-    /// <summary>The load, the recent calls and the audit log.</summary>
+    /// <summary>Records finished calls in the load statistics, the list of recent calls and the audit log.</summary>
     internal CallRecorder Calls { get; } = new(member, options.Audit);
 
     /// <summary>
@@ -174,14 +181,19 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         return member.Auth.ResolveCertified(name);
     }
 
-    /// <summary>Whether a certificate with this common name counts as a login.</summary>
+    /// <summary>
+    /// Whether a client certificate with this common name counts as a login. With <c>RequiresKnownUser</c> the name must be that
+    /// of an existing user; otherwise any name does.
+    /// </summary>
     internal bool AcceptsCertified(string name) => !options.RequiresKnownUser || member.Auth.View.Users.ContainsKey(name);
 
     /// <summary>Returns the account that a call is charged to.</summary>
     internal Account AccountOf(ServerCallContext call) =>
         call is ClientCall client ? client.Account : Accounts.Of(call.Peer);
 
-    /// <summary>Returns who makes a call, for its records.</summary>
+    /// <summary>
+    /// Returns the user and the address to which a call is attributed in the load statistics and the audit log.
+    /// </summary>
     internal static Caller OriginOf(ServerCallContext call) => (call as ClientCall)?.Caller ?? Caller.None;
 
     /// <summary>Returns the user name from the caller's certificate, if certificates identify users; otherwise null.</summary>
@@ -198,7 +210,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
-    /// <summary>Completes when a read of the local state is linearizable. Counts failures.</summary>
+    /// <summary>
+    /// Completes when this member has applied all that was committed before the call, so that a read of its local state is
+    /// linearizable. A failure is counted in the metrics, and thrown.
+    /// </summary>
     public async ValueTask ReadBarrierAsync(CancellationToken cancellation)
     {
         try
@@ -228,7 +243,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
-    /// <summary>Throws if a completed barrier has failed.</summary>
+    /// <summary>
+    /// Finishes a read barrier from <c>BeginReadBarrier</c> that has completed. If it has failed, this counts that in the metrics
+    /// and throws its error.
+    /// </summary>
     internal void EndReadBarrier(ValueTask<object> completed)
     {
         try
@@ -269,7 +287,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         }
     }
 
-    /// <summary>Proposes a request for a caller.</summary>
+    /// <summary>
+    /// Proposes a request to the Raft log in the name of a user, and returns its response once it has been applied.
+    /// </summary>
     public ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, CancellationToken cancellation)
         where T : class => ProposeAsync<T>(request, caller, null, cancellation);
 
@@ -292,7 +312,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         ValueTask<object> outcome, ServerCallContext call) =>
         FinishProposalAsync<object>(request, caller, start, outcome, call as ClientCall, UnpolledTokenOf(call));
 
-    /// <summary>The shortcut for a proposal that has already succeeded. Records and returns its response.</summary>
+    /// <summary>
+    /// Finishes a proposal that has succeeded: notes the response in the call, updates the trace and the metrics, and returns the
+    /// response. A caller whose proposal is already complete saves an async method by calling this directly.
+    /// </summary>
     internal object EndProposal(InternalRaftRequest request, long start, object response, ServerCallContext? call)
     {
         (call as ClientCall)?.NoteApplied(response);
@@ -301,7 +324,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         return response;
     }
 
-    /// <summary>Counts the outcome of a proposal.</summary>
+    /// <summary>
+    /// Records the duration of a proposal in the metrics. It also counts as a failed proposal if it was cancelled, or if the
+    /// cluster was unavailable or overloaded.
+    /// </summary>
     public void CountProposal(InternalRaftRequest request, long start, Exception? error)
     {
         _times.Of(request, error is null).ObserveSince(start);

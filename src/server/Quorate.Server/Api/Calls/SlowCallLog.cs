@@ -52,7 +52,9 @@ internal static class SlowCallLog
         Log(member, took > options.SlowCall ? LogLevel.Warn : LogLevel.Debug, "request stats", [.. fields]);
     }
 
-    /// <summary>Whether a read took so long that it should be logged.</summary>
+    /// <summary>
+    /// Whether a read that began at this <c>Stopwatch</c> timestamp has exceeded --warning-apply-duration, and should be logged.
+    /// </summary>
     public static bool IsSlowRead(IMember member, long start, out TimeSpan took) =>
         (took = Stopwatch.GetElapsedTime(start)) > member.Options.WarningApplyDuration;
 

@@ -12,7 +12,8 @@ using Quorate.WebConsole;
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
-/// Serves the console, and the routes with the member's recorded load, its revision times and its verdict on the cluster.
+/// Serves the web console, and three JSON routes under /quorate/: the member's recent load, the times at which it reached its
+/// revisions, and its assessment of the cluster's health (the verdict).
 /// </summary>
 internal sealed class BrowserApi
 {
@@ -34,7 +35,10 @@ internal sealed class BrowserApi
     public static BrowserApi? Create(ServiceContext services, GrpcDispatcher dispatcher) =>
         services.Options.Console == ConsoleMode.Off ? null : new BrowserApi(services, dispatcher);
 
-    /// <summary>Handles a request if its path is one of these; otherwise returns false.</summary>
+    /// <summary>
+    /// Handles a request for the console, or for /quorate/load, /quorate/revisions or /quorate/verdict. Returns false for any
+    /// other path.
+    /// </summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
         if (path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal))
@@ -80,12 +84,17 @@ internal sealed class BrowserApi
         _services.Calls.Load.Report(LoadMeter.MaxWindow).OwnLoadOfPrefixes()
             .Select(row => (row.Path, row.Sum.Calls - row.Sum.Writes, row.Sum.Writes, row.Sum.Bytes));
 
-    /// <summary>Whether a certificate names the user, as it may for "etcdutl undo --time" and "etcdctl console".</summary>
+    /// <summary>
+    /// Whether the request's client certificate identifies a user, which can then replace a token. "etcdutl undo --time" and
+    /// "etcdctl console" may authenticate in this way.
+    /// </summary>
     private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
         && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
         && _services.AcceptsCertified(user);
 
-    /// <summary>Returns null for a request without a current token, and while authentication is off.</summary>
+    /// <summary>
+    /// Returns the user whose token is in the Authorization header; null if there is no valid token, or authentication is off.
+    /// </summary>
     private async Task<AuthInfo?> CallerAsync(HttpContext context)
     {
         try

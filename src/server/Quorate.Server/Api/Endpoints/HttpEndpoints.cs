@@ -26,7 +26,9 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
     private static readonly string[] s_readiness =
         ["data_corruption", "serializable_read", "linearizable_read", "non_learner", .. Stall.Parts];
 
-    /// <summary>Handles a request if its path is one of these; otherwise returns false.</summary>
+    /// <summary>
+    /// Handles a request for /health, /livez, /readyz, /metrics, /version or /debug/vars. Returns false for any other path.
+    /// </summary>
     /// <param name="isMetricsPort">Whether the request came to a metrics URL, which serves only health and metrics.</param>
     public async Task<bool> TryHandleAsync(HttpContext context, bool isMetricsPort)
     {
@@ -241,7 +243,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
                 // snapshot again.
                 return isLiveness ? null : "loading a snapshot";
             default:
-                // Open a view of the store, as a read does.
+                // The check serializable_read: it passes if a read of the local store can begin.
                 using (member.Keyspace.Range(new RangeRequest { Key = ByteString.CopyFrom(0), Serializable = true }))
                 {
                     return null;

@@ -6,11 +6,15 @@ using Quorate.Server.Logging;
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
-/// Checks every plain HTTP request of a client before it is handled (spec 03 §8.6). The order of the checks matters.
+/// Checks a client's HTTP request, other than gRPC, before it is handled: its Host header, its client certificate, and its origin
+/// (CORS). The first check that fails decides the response (spec 03 §8.6).
 /// </summary>
 internal static class HttpGuard
 {
-    /// <summary>Returns false if the request was already answered. Replaces the old prefix /v3beta/ by /v3/.</summary>
+    /// <summary>
+    /// Returns true if the request may be handled, and false if it was refused or is a CORS preflight, which needs nothing more.
+    /// It also rewrites the old path prefix /v3beta/ to /v3/.
+    /// </summary>
     public static async ValueTask<bool> PassAsync(HttpContext context, ServiceContext services)
     {
         string path = context.Request.Path.Value ?? "/";

@@ -16,7 +16,9 @@ using Quorate.Transport;
 
 namespace Quorate.Server.Api.Gateway;
 
-/// <summary>A method that clients call with JSON.</summary>
+/// <summary>
+/// A gRPC method as the JSON gateway serves it: its requests and responses are JSON in the bodies of an HTTP POST.
+/// </summary>
 internal abstract class GatewayMethod(IMethod method, MethodRecorder recorder)
 {
     /// <summary>Escapes only what JSON requires.</summary>
@@ -42,7 +44,10 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
 {
     private const int MaxErrorText = 1000;
 
-    /// <summary>Responses above this size in bytes count in the budget, and are converted in a turn of the caller.</summary>
+    /// <summary>
+    /// A response above this size in bytes counts in the memory budget, and waits for a turn from the fair scheduler before it is
+    /// converted to JSON.
+    /// </summary>
     private const int LargeSize = 16 * 1024;
 
     /// <summary>
@@ -60,7 +65,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         RequestType = ((IMessage)_parse([])).Descriptor;
     }
 
-    /// <summary>What precedes each response of a stream.</summary>
+    /// <summary>The JSON before each response of a stream, which is sent as one line of the form <c>{"result":…}</c>.</summary>
     protected static ReadOnlySpan<byte> LineStart => "{\"result\":"u8;
 
     protected static ReadOnlySpan<byte> LineEnd => "}\n"u8;
@@ -75,7 +80,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         return (TRequest)call.Request!;
     }
 
-    /// <summary>Parses a request, and counts it as memory of the call.</summary>
+    /// <summary>Converts a JSON request to its protobuf message, checks its size, and charges the call's memory for it.</summary>
     protected TRequest Parse(ReadOnlySpan<byte> json, GatewayCall call, GatewayLimits limits)
     {
         byte[] bytes;
@@ -165,8 +170,8 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     }
 
     /// <summary>
-    /// Returns Go's message for a body that ends too early. The texts of other errors are not specified. They may quote a value
-    /// of any size, so they are cut.
+    /// Returns the error text for malformed JSON. For a body that ends too early it is Go's text, as in etcd. Other errors keep
+    /// their own message, which is truncated because it may quote a value of any size.
     /// </summary>
     private static string TextOf(Exception error) =>
         (error is JsonException json ? LibraryErrorText.OfJson(json) : null)

@@ -16,8 +16,8 @@ using Quorate.Server.Operations;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// Serves the gRPC methods as JSON over HTTP/1.1 (spec 01 §5). It calls the services within the process, and records its calls
-/// in the same way.
+/// Serves the gRPC methods as JSON over HTTP/1.1 (spec 01 §5). It calls the services within the process, and records its calls in
+/// the same metrics and logs as gRPC calls.
 /// </summary>
 internal sealed class JsonGateway
 {
@@ -112,7 +112,10 @@ internal sealed class JsonGateway
         }
     }
 
-    /// <summary>Returns the outcome of a call; <see cref="Status.DefaultCancelled"/> if the client cannot be told.</summary>
+    /// <summary>
+    /// Runs a call and returns its status. That is <see cref="Status.DefaultCancelled"/> if the call was cancelled and no error
+    /// can be sent, because the client has disconnected or the response has already begun.
+    /// </summary>
     private async Task<Status> RunAsync(HttpContext http, GatewayMethod method, GatewayCall call)
     {
         try
@@ -197,7 +200,9 @@ internal sealed class JsonGateway
         return http.Response.WriteAsync(body, http.RequestAborted);
     }
 
-    /// <summary>Parses the header Grpc-Timeout. An error status refuses the call.</summary>
+    /// <summary>
+    /// Parses the header Grpc-Timeout. If it is malformed, this returns the error status with which the call must be refused.
+    /// </summary>
     /// <param name="timeout">Null for no limit.</param>
     private static Status ReadTimeout(HttpContext http, out TimeSpan? timeout)
     {

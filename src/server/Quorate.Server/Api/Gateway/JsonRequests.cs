@@ -17,7 +17,9 @@ namespace Quorate.Server.Api.Gateway;
 /// <param name="isStream">True if the body is a sequence of JSON objects; false if all of it is one request.</param>
 internal sealed class JsonRequests(HttpRequest http, CallMemory memory, GatewayLimits limits, bool isStream)
 {
-    /// <summary>JSON up to this size in bytes is parsed at once.</summary>
+    /// <summary>
+    /// JSON up to this size in bytes is parsed at once. A larger request first waits for a turn from the fair scheduler.
+    /// </summary>
     private const int SmallSize = 16 * 1024;
 
     /// <summary>After reading this many bytes, the call queues behind the other work of the thread pool.</summary>

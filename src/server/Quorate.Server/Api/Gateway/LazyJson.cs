@@ -7,10 +7,15 @@ using Quorate.Protocol.Json;
 
 namespace Quorate.Server.Api.Gateway;
 
-/// <summary>Writes a planned response with key-value pairs as JSON. The rows come directly from the database's pages.</summary>
+/// <summary>
+/// Writes a response of the KV service as JSON, piece by piece. It reads the key-value pairs directly from the database's pages,
+/// so the response is never in memory as a whole.
+/// </summary>
 internal sealed class LazyJson(Utf8JsonWriter writer, LazyResponse response) : PiecewiseJson(writer, PieceSize)
 {
-    /// <summary>The number of bytes that are written before the client has to receive them.</summary>
+    /// <summary>
+    /// The approximate size in bytes of a piece of JSON. The caller flushes each piece to the client before it writes the next.
+    /// </summary>
     public const int PieceSize = 32 * 1024;
 
     protected override Lock.Scope Enter() => response.Read.Enter();

@@ -23,7 +23,10 @@ internal sealed class OldClients(ServiceContext context)
 
     private readonly ConcurrentDictionary<string, long> _logged = new();
 
-    /// <summary>Returns the remedy for a failed JSON call, or null. The error's text must stay: clients compare it.</summary>
+    /// <summary>
+    /// Returns advice to add to the response if a JSON call for the member list was refused for lack of a login, and logs it;
+    /// null for any other failure. The error's own text must not change, because clients compare it.
+    /// </summary>
     public string? ExplainRefusal(HttpContext http, Status status)
     {
         if (http.Request.Path != "/v3/cluster/member/list" || status.Detail != EtcdErrors.UserNameEmpty.Message)

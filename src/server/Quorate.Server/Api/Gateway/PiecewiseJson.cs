@@ -35,7 +35,7 @@ internal abstract class PiecewiseJson(Utf8JsonWriter writer, int pieceSize)
         return hasMore;
     }
 
-    /// <summary>Keeps the rows of the database valid while a piece is written.</summary>
+    /// <summary>Takes the lock that keeps the rows of the database valid while a piece is written.</summary>
     protected abstract Lock.Scope Enter();
 
     /// <summary>

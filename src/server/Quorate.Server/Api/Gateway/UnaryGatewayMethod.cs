@@ -4,7 +4,9 @@ using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Gateway;
 
-/// <summary>A method with one request and one response.</summary>
+/// <summary>
+/// Serves a unary gRPC method as JSON: the body of the HTTP request is one message, and so is that of the response.
+/// </summary>
 internal sealed class UnaryGatewayMethod<TRequest, TResponse>(
     Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodRecorder recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)

@@ -10,7 +10,9 @@ using Quorate.Server.Api.Services;
 
 namespace Quorate.Server.Api.Gateway;
 
-/// <summary>The method Watch. It converts events to JSON one after another, as fast as the client receives them.</summary>
+/// <summary>
+/// Serves the gRPC method Watch as JSON. It converts events one after another, as fast as the client receives them.
+/// </summary>
 internal sealed class WatchGatewayMethod(
     Method<WatchRequest, WatchResponse> method, WatchService service, CallRules rules, MethodRecorder recorder)
     : GatewayMethod<WatchRequest, WatchResponse>(method, recorder)

@@ -4,12 +4,18 @@ using static Quorate.Protocol.Compare.Types;
 
 namespace Quorate.Server.Api.Locking;
 
-/// <summary>What failed calls at this member have written to a key in a queue.</summary>
-/// <param name="Last">The latest of their entries.</param>
+/// <summary>
+/// Sums up what failed Lock or Campaign calls at this member have written to their key in a lock's queue. That decides how the
+/// key can be deleted safely.
+/// </summary>
+/// <param name="Last">The latest write of the key by one of these calls.</param>
 /// <param name="Writes">The number of their writes since the key was created.</param>
 internal sealed record AbandonedKey(QueueEntry Last, long Writes)
 {
-    /// <summary>Adds the entry of another failed call. If the key was created anew, the older entries no longer count.</summary>
+    /// <summary>
+    /// Adds the last write of another failed call. If the key was deleted and created again between two writes, only the writes
+    /// of the newer key count.
+    /// </summary>
     public static AbandonedKey Merge(AbandonedKey? known, QueueEntry entry)
     {
         if (known is null || known.Last.Created < entry.Created)

@@ -17,7 +17,7 @@ namespace Quorate.Server.Api.Locking;
 /// </summary>
 internal sealed class Contender
 {
-    /// <summary>The TTL in seconds of the lease that a call without one gets.</summary>
+    /// <summary>The TTL in seconds of the lease that is granted for a call whose request names no lease.</summary>
     private const long SessionTtl = 60;
 
     private const int MaxAttempts = 3;
@@ -43,12 +43,17 @@ internal sealed class Contender
 
     public ByteString Key { get; }
 
-    /// <summary>The value of a candidate; null for a lock, which keeps the value of an existing key.</summary>
+    /// <summary>
+    /// The value that a Campaign call writes to its key; null for a Lock call, which keeps the value of an existing key.
+    /// </summary>
     public ByteString? Value { get; init; }
 
     private IMember Member => _services.Member;
 
-    /// <summary>Waits for the lock. Returns the entry, and a revision at which it held the lock.</summary>
+    /// <summary>
+    /// Enters the queue and waits for the lock. Returns the write with which the call entered, and a revision at which it held
+    /// the lock.
+    /// </summary>
     public async Task<(QueueEntry Entry, long HeldAt)> AcquireAsync()
     {
         AuthInfo? caller = await AuthorizeAsync().ConfigureAwait(false);
@@ -229,7 +234,10 @@ internal sealed class Contender
         return own?.CreateRevision == entry.Created ? revision : throw EtcdErrors.SessionExpired;
     }
 
-    /// <summary>Waits until the call's key or its predecessor may have been deleted. Both existed at the revision.</summary>
+    /// <summary>
+    /// Waits until the call's key or the one ahead of it is deleted after <paramref name="revision"/>, at which both existed. It
+    /// also returns if a compaction has removed the events, so the caller must read the keys again.
+    /// </summary>
     private async Task WaitForDeletionAsync(ByteString predecessor, long revision)
     {
         using WatchStream stream = _queue.Watch(revision, user: null, new() { Key = Key }, new() { Key = predecessor });

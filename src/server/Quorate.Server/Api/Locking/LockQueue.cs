@@ -20,7 +20,9 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     /// <summary>As the revision of a read, it selects the newest that this member has.</summary>
     public const long Current = 0;
 
-    /// <summary>The name and a slash. Names are bytes, not text.</summary>
+    /// <summary>
+    /// The prefix of all keys in the queue: the name of the lock or election, which may be any bytes, and a slash.
+    /// </summary>
     public ByteString Prefix { get; } = ByteString.CopyFrom([.. name.Span, (byte)'/']);
 
     public ByteString End => field ??= ByteString.CopyFrom(KeyRange.EndOfPrefix(Prefix.Span));
@@ -29,11 +31,17 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     public ByteString KeyOf(long lease) => ByteString.CopyFrom(
         [.. Prefix.Span, .. Encoding.ASCII.GetBytes(lease < 0 ? $"-{(ulong)-lease:x}" : lease.ToString("x"))]);
 
-    /// <summary>Reads the revisions of one key.</summary>
+    /// <summary>
+    /// Reads one key, without its value unless that is asked for. Returns the pair, or null if the key does not exist, and the
+    /// revision of the read.
+    /// </summary>
     public Task<(KeyValue? Pair, long Revision)> ReadKeyAsync(ByteString key, bool withValue = false) =>
         ReadAsync(new RangeRequest { Key = key, KeysOnly = !withValue });
 
-    /// <summary>Reads the oldest key at a revision, or at the current one if that is compacted.</summary>
+    /// <summary>
+    /// Reads the key of the holder, which is the one with the lowest creation revision. It reads at the given revision, or at the
+    /// current one if that is compacted.
+    /// </summary>
     public Task<(KeyValue? Pair, long Revision)> ReadHolderAsync(long revision) => ReadAsync(Sorted(SortOrder.Ascend, revision));
 
     /// <summary>

@@ -2,7 +2,10 @@ using System.Text;
 
 namespace Quorate.Server.Api.Rpc;
 
-/// <summary>The API version that a client announces. It is only counted, but it has to be valid text (spec 02 §12).</summary>
+/// <summary>
+/// The header in which a client announces its API version. The value only labels a metric, but a call is refused unless it is
+/// valid UTF-8 (spec 02 §12).
+/// </summary>
 internal static class ClientVersion
 {
     public const string Header = "client-api-version";

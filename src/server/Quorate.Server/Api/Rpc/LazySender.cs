@@ -17,7 +17,9 @@ internal static class LazySender
     /// </summary>
     private const int QuickSize = 16 * 1024;
 
-    /// <summary>Sends a planned response at the client's pace, and disposes it.</summary>
+    /// <summary>
+    /// Sends a response as fast as the client receives it, reading its pairs from the database on the way. Then disposes it.
+    /// </summary>
     public static async ValueTask SendAsync(GrpcCall call, LazyResponse response, CallObserver observer)
     {
         using (response)

@@ -13,7 +13,9 @@ internal sealed class AbortableResponse(CancellationToken call) : IDisposable
     /// <summary>Cancels each write to the client when the response is given up.</summary>
     public CancellationToken Token => _ended.Token;
 
-    /// <summary>Gives the response up. Any thread may call this, even after the response has ended.</summary>
+    /// <summary>
+    /// Aborts the response by cancelling <c>Token</c>. Any thread may call this, even after the response has ended.
+    /// </summary>
     public void End()
     {
         try
@@ -22,11 +24,11 @@ internal sealed class AbortableResponse(CancellationToken call) : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // There is nothing left to end.
+            // The response has already ended, so there is nothing to abort.
         }
     }
 
-    /// <summary>Waits for a write to the client.</summary>
+    /// <summary>Waits for a write to the client. Throws UNAVAILABLE if the server has aborted the response meanwhile.</summary>
     public async Task SendAsync(Task write)
     {
         try

@@ -7,7 +7,9 @@ using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>The Auth service: users, roles and tokens (spec 03 §6). Every call goes through the log.</summary>
+/// <summary>
+/// The Auth service: users, roles and tokens (spec 03 §6). Every call, even one that only reads, goes through the Raft log.
+/// </summary>
 internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthBase
 {
     /// <summary>Limit on login attempts. A login starts over when users or roles change during it.</summary>
@@ -130,8 +132,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     public override async Task<AuthRoleGrantPermissionResponse> RoleGrantPermission(AuthRoleGrantPermissionRequest request,
         ServerCallContext context)
     {
-        // Members before 3.4.25 and 3.5.8 accept an invalid key range, and some crash if the permission is missing (spec 03
-        // §6.2).
+        // Validate the permission before it enters the log, because etcd before 3.4.25 and 3.5.8 accepts an invalid key range,
+        // and some versions crash if the permission is missing (spec 03 §6.2).
         var logged = new InternalRaftRequest { AuthRoleGrantPermission = request };
         await CheckAsync(logged, context).ConfigureAwait(false);
         AuthStore.CheckPermission(request.Perm);

@@ -11,7 +11,10 @@ using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>Reports the recent calls and the load of this member, and what callers hold.</summary>
+/// <summary>
+/// The gRPC service that reports this member's recent calls, its load, the connections, watchers and leases that each caller has,
+/// and the queues of locks.
+/// </summary>
 internal sealed class CallService(ServiceContext services) : Protocol.Observing.Calls.CallsBase
 {
     private const int DefaultSeconds = 60;

@@ -5,7 +5,10 @@ using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Api.Services;
 
-/// <summary>Tells clients which peers this member hears from. A client alone cannot tell a dead member from a firewall.</summary>
+/// <summary>
+/// The gRPC service that tells clients which peers this member hears from, because a client alone cannot tell a dead member from
+/// a firewall. It also receives the offers of spares, and requests to drain a host.
+/// </summary>
 internal sealed class ContactService(ServiceContext services) : Contacts.ContactsBase
 {
     private const int MaxSpareBytes = 4096;

@@ -46,7 +46,9 @@ internal sealed class ElectionObserver(ServiceContext services, WatchPermissions
         }
     }
 
-    /// <summary>Returns when a compaction has cancelled the watch.</summary>
+    /// <summary>
+    /// Sends the client each change of the leader or of its value. Returns when a compaction has cancelled the watch.
+    /// </summary>
     private async Task FollowAsync(WatchStream stream)
     {
         while (await queue.NextEventsAsync(stream).ConfigureAwait(false) is { } events)

@@ -67,7 +67,10 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
         return new ResignResponse { Header = services.Fill(response.Header) };
     }
 
-    /// <summary>Runs an operation if the leader's key has existed since its campaign.</summary>
+    /// <summary>
+    /// Runs an operation in a transaction, on the condition that the leader's key still has the creation revision from its
+    /// campaign. So the operation has no effect once the caller has lost the leadership.
+    /// </summary>
     private ValueTask<TxnResponse> IfLeaderAsync(LeaderKey leader, RequestOp operation, AuthInfo? caller, ServerCallContext call)
     {
         var exists = new Compare { Key = leader.Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = leader.Rev };

@@ -52,7 +52,10 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         _ => BeginDelete((DeleteRangeRequest)request, context),
     };
 
-    /// <summary>Returns a message, or a planned <see cref="LazyResponse"/>, which the caller must dispose.</summary>
+    /// <summary>
+    /// Completes a request whose proposal or read barrier has finished. Returns a protobuf message, or a
+    /// <see cref="LazyResponse"/> that is ready to be sent, which the caller must dispose.
+    /// </summary>
     public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Request switch
     {
         InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(
@@ -124,7 +127,9 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return await RespondAsync(response, context).ConfigureAwait(false);
     }
 
-    /// <summary>Checks the caller's permissions and plans the response to a range.</summary>
+    /// <summary>
+    /// Checks the caller's permissions, and determines the rows and the size of the response to a range, without copying them.
+    /// </summary>
     private async ValueTask<object> ReadAsync(RangeRequest request, PendingKvRequest pending)
     {
         long start = pending.Start, readStart = 0;

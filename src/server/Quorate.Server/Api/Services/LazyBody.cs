@@ -46,7 +46,10 @@ internal sealed class LazyBody(LazyResponse response) : IBody
         }
     }
 
-    /// <summary>Copies the outline up to the next pairs. Returns the number of bytes written.</summary>
+    /// <summary>
+    /// Copies the encoded fields that precede the next run of key-value pairs, or moves on to that run if they are all copied.
+    /// Returns the number of bytes written.
+    /// </summary>
     private int CopyOutline(Span<byte> span)
     {
         int end = _nextGap < _outline.Gaps.Count ? _outline.Gaps[_nextGap].Offset : _outline.Bytes.Length;

@@ -39,8 +39,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         if (caller is not null && services.Member.Auth.View.HasRootRole(caller.Username))
         {
-            // Members before 3.4.27 and 3.5.10 refuse an old token even from root; later ones do not. So send the current
-            // revision.
+            // etcd before 3.4.27 and 3.5.10 refuses an outdated auth revision even from root, but later versions do not. Put the
+            // current one into the entry, so that members of all versions apply it alike.
             caller = caller with { Revision = services.Member.Auth.Revision };
         }
 

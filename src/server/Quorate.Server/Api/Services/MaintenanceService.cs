@@ -22,7 +22,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 {
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
-        // In the log, an unknown value would stop members of other versions for good (spec 03 §4.1).
+        // Refuse unknown actions and alarm types here. In the Raft log, they would stop members of other versions for good (spec
+        // 03 §4.1).
         if (!Enum.IsDefined(request.Action))
         {
             throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: unknown alarm action"));

@@ -4,7 +4,8 @@ using Quorate.Mvcc.Reading;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// Sends a planned range as the messages of RangeStream. Their number of pairs adapts to the size of the pairs (spec 02 §3).
+/// Sends the result of a range as the messages of a RangeStream call. The number of pairs per message is doubled or halved to
+/// keep the messages near a target size (spec 02 §3).
 /// </summary>
 internal static class RangeStreamSender
 {

@@ -8,8 +8,8 @@ using Quorate.Protocol.Wire;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// A planned response in protobuf's format, with gRPC's prefix, but with gaps where its key-value pairs belong. The lengths in it
-/// include the pairs.
+/// The protobuf encoding of a KV response, including gRPC's prefix, with gaps where its key-value pairs belong. The encoded
+/// lengths already include the pairs, so the sender can copy those into the gaps straight from the database.
 /// </summary>
 internal sealed class ResponseOutline
 {

@@ -11,11 +11,15 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// Runs a <see cref="SpaceScan"/> in turns of the fair scheduler. Like a serializable read, it asks no other member.
+/// The gRPC service that reports which keys and prefixes use the database's space. It runs a <see cref="SpaceScan"/> in turns of
+/// the fair scheduler. Like a serializable read, it asks no other member.
 /// </summary>
 internal sealed class SpaceService(ServiceContext services) : Space.SpaceBase
 {
-    /// <summary>The memory for one prefix and one key of the response, as objects and encoded.</summary>
+    /// <summary>
+    /// The memory in bytes that is charged for each row of the requested limit: one prefix and one key of the response, both as
+    /// objects and encoded.
+    /// </summary>
     private const int BytesPerRow = 4 * SpaceTotals.MaxNameBytes;
 
     private int _running;

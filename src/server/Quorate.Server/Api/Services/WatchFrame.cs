@@ -57,7 +57,9 @@ internal sealed class WatchFrame(IMember member, WatchOutput output, PreviousPai
     /// <summary>The number of events.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Whether it is the last response of its output.</summary>
+    /// <summary>
+    /// Whether this response includes the last event of its <c>WatchOutput</c>, so that no further one is needed.
+    /// </summary>
     public bool IsLast => start + Count == output.Events.Count;
 
     /// <summary>The size of the message in bytes.</summary>
@@ -77,8 +79,8 @@ internal sealed class WatchFrame(IMember member, WatchOutput output, PreviousPai
 
     /// <summary>Adds the next few events of the output. Returns false when the response is complete.</summary>
     /// <param name="limit">
-    /// In bytes. The response ends with the revision whose previous values reach it. If the watcher accepts fragments, it also
-    /// ends before the event with which its size would reach it.
+    /// A size in bytes. Once the previous values (prev_kv) in the response reach it, the response ends after the current
+    /// revision. If the watcher accepts fragments, it also ends before the event with which its total size would reach it.
     /// </param>
     public bool AddEvents(int limit)
     {

@@ -39,7 +39,9 @@ internal sealed class WatchPermissions
     /// <summary>Returns the cancel reason for a refused watch, in etcd's form.</summary>
     public static string ReasonOf(EtcdException refusal) => $"rpc error: code = {refusal.Code} desc = {refusal.Message}";
 
-    /// <summary>Records a new stream.</summary>
+    /// <summary>
+    /// Registers a new stream, so that it is checked again after each change of users or roles, until <c>Forget</c> is called.
+    /// </summary>
     /// <param name="certifiedName">The user that the caller's certificate names; null if there is none.</param>
     /// <param name="checksRanges">False if only the password matters, because each response is checked when it is sent.</param>
     public void Add(WatchStream stream, string? certifiedName, bool checksRanges = true) =>

@@ -16,7 +16,9 @@ namespace Quorate.Server.Api.Services;
 /// <param name="writer">Takes <see cref="WatchFrame"/>s or <see cref="WatchResponse"/>s.</param>
 internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer, ServerCallContext call)
 {
-    /// <summary>Number of bytes that may be buffered while more events are ready.</summary>
+    /// <summary>
+    /// While more responses are ready, they are buffered and flushed together, until they reach this many bytes.
+    /// </summary>
     private const int FlushBytes = 64 * 1024;
 
     private static readonly WriteOptions s_more = new(WriteFlags.BufferHint);
@@ -50,7 +52,10 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         }
     }
 
-    /// <summary>Returns false if the stream has ended.</summary>
+    /// <summary>
+    /// Sends one output of the watch stream, in several responses if it is large. Returns false if the output is null, which
+    /// means that the stream has ended.
+    /// </summary>
     private async ValueTask<bool> SendAsync(WatchOutput? output, CancellationToken cancellation)
     {
         if (output is null)

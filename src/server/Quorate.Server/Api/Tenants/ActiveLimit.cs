@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// A limit in force on this member, with its use. It lives as long as the limit exists, also when its maximum changes. The lock
-/// of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a claim.
+/// A limit of a user or a prefix that this member enforces, and how much of it is used. The object survives a change of the
+/// maximum. The lock of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a reservation.
 /// </summary>
 internal abstract class ActiveLimit(LimitRole role)
 {
@@ -13,7 +13,10 @@ internal abstract class ActiveLimit(LimitRole role)
 
     public LimitRole Role { get; set; } = role;
 
-    /// <summary>The present use, without requests that are still on their way through the log. It is thread-safe.</summary>
+    /// <summary>
+    /// How much of the limit is used now, in its own unit, such as bytes or leases. Reservations are not included. It is
+    /// thread-safe.
+    /// </summary>
     public abstract long Used { get; }
 
     public long Refusals => Volatile.Read(ref _refusals);
@@ -51,7 +54,7 @@ internal abstract class ActiveLimit(LimitRole role)
 
     public virtual void Release(LimitReservation claim) => Reserved -= claim.Cost;
 
-    /// <summary>Counts a refusal and returns its error.</summary>
+    /// <summary>Counts a request that is refused because of this limit, and returns the error for its client.</summary>
     public EtcdException Refuse()
     {
         Interlocked.Increment(ref _refusals);
@@ -63,7 +66,10 @@ internal abstract class ActiveLimit(LimitRole role)
 
     protected virtual long CostOf(PutRequest put) => 0;
 
-    /// <summary>Adds up the costs of a request's puts. It calls the function for the puts of all branches.</summary>
+    /// <summary>
+    /// Returns the most that a request's puts can cost. It calls the function for the puts of both branches of a transaction, but
+    /// only the more expensive branch counts.
+    /// </summary>
     protected static long CostOfPuts(InternalRaftRequest request, Func<PutRequest, long> costOf) => request switch
     {
         { Put: { } put } => costOf(put),

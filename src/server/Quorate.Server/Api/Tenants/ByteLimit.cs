@@ -13,7 +13,10 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
     private readonly Lock _lock = new();
     private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));
 
-    /// <summary>The running scan, or the last one. Null if there was none of the present database.</summary>
+    /// <summary>
+    /// The running scan, or else the last one. It is null before the first scan, and again after a snapshot has replaced the
+    /// database.
+    /// </summary>
     private HistorySizeScan? _scan;
     private Task _scanning = Task.CompletedTask;
     private Task _worthWaiting = Task.CompletedTask;
@@ -55,7 +58,9 @@ internal sealed class ByteLimit(LimitRole role, Keyspace keyspace, ScanRunner sc
         }
     }
 
-    /// <summary>Adds a change of a key under the prefix. The applier calls it.</summary>
+    /// <summary>
+    /// Adds the size of a put or a deletion under the prefix to the running sum. It is called as the change is applied.
+    /// </summary>
     public void Add(long revision, Change change)
     {
         lock (_lock)

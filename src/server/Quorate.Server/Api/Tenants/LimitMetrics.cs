@@ -2,7 +2,10 @@ using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Server.Api.Tenants;
 
-/// <summary>The metrics of limits. Only a limit that exists has series, so clients cannot add labels.</summary>
+/// <summary>
+/// Registers the metrics of the limits of users and prefixes. Only configured limits have time series, so ordinary clients cannot
+/// create new ones.
+/// </summary>
 internal static class LimitMetrics
 {
     /// <summary>

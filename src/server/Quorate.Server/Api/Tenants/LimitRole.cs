@@ -18,7 +18,9 @@ internal sealed record LimitRole(Kind Kind, ByteString Subject, long Max)
 {
     private const string Marker = MemoryQuota.LimitMarker;
 
-    /// <summary>The names of the kinds, at the index of their numbers.</summary>
+    /// <summary>
+    /// The name of each kind of limit as it appears in a role's name, indexed by the kind's number in the protobuf enum.
+    /// </summary>
     private static readonly string[] s_kinds = ["", "writes-per-second", "watchers", "leases", "bytes", "keys"];
 
     public string Name => $"{Marker}{KindName}={Max.ToString(CultureInfo.InvariantCulture)}:{SubjectText}";
@@ -30,7 +32,10 @@ internal sealed record LimitRole(Kind Kind, ByteString Subject, long Max)
     /// <summary>The subject as the name of a user.</summary>
     public string User => ForeignText.Decode(Subject.Span);
 
-    /// <summary>The subject as one printable word. Other bytes, quotes and percent signs are written as in URLs: %20.</summary>
+    /// <summary>
+    /// The user or prefix as one printable word. Spaces, quotes, percent signs, control characters and bytes that are not UTF-8
+    /// are escaped as in URLs, such as %20.
+    /// </summary>
     public string SubjectText
     {
         get

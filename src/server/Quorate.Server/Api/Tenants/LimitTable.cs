@@ -60,7 +60,9 @@ internal sealed class LimitTable
         return found;
     }
 
-    /// <summary>Adds the changes of a revision to the use of their prefixes.</summary>
+    /// <summary>
+    /// Adds the sizes of a revision's changes to the byte limits of all prefixes that contain the changed keys.
+    /// </summary>
     public void Count(long revision, IReadOnlyList<Change> changes)
     {
         for (int index = 0; index < changes.Count && _prefixes.Count > 0; index++)
@@ -72,7 +74,9 @@ internal sealed class LimitTable
         }
     }
 
-    /// <summary>Returns whether the transaction has a put.</summary>
+    /// <summary>
+    /// Adds the prefix limits that cover any put of the transaction to <paramref name="found"/>. Returns whether it has a put.
+    /// </summary>
     private bool Collect(TxnRequest txn, ref List<ActiveLimit>? found) =>
         Collect(txn.Success, ref found) | Collect(txn.Failure, ref found);
 

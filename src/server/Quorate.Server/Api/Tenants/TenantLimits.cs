@@ -226,7 +226,10 @@ internal sealed class TenantLimits
         }
     }
 
-    /// <summary>Returns the limits for sorted roles. Those that are already in force keep their use.</summary>
+    /// <summary>
+    /// Returns one limit for each kind and subject among the sorted roles. A limit that is already in force keeps its object, and
+    /// so its measured use and its reservations.
+    /// </summary>
     private List<ActiveLimit> Activate(List<LimitRole> roles)
     {
         IReadOnlyList<ActiveLimit> old = All;

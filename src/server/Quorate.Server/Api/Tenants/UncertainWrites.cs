@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Tenants;
 /// Keeps the reservations of writes whose outcome is unknown, until the writes have been applied or can be assumed lost. It is
 /// thread-safe.
 /// </summary>
-/// <param name="release">Gives room back.</param>
+/// <param name="release">Releases the reservations, so that other requests can use that part of their limits.</param>
 internal sealed class UncertainWrites(IMember member, Action<LimitReservation[]> release)
 {
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromSeconds(1);

@@ -31,7 +31,10 @@ internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : Active
 
     protected override long CostOfLease => 1;
 
-    /// <summary>A transaction with more puts than the bucket holds passes when that is empty, and overfills it.</summary>
+    /// <summary>
+    /// Whether the bucket has room for the request's writes. A transaction with more puts than the whole bucket holds would never
+    /// fit, so it is admitted when the bucket is empty.
+    /// </summary>
     public override bool HasRoomFor(LimitReservation claim, InternalRaftRequest request)
     {
         lock (_lock)

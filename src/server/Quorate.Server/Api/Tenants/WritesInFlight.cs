@@ -1,6 +1,9 @@
 namespace Quorate.Server.Api.Tenants;
 
-/// <summary>Counts the unanswered writes of a limit, so that others can wait for them. It is not thread-safe.</summary>
+/// <summary>
+/// Counts the unanswered writes that have reserved a part of one limit, so that a request without room can wait for them instead
+/// of being refused. It is not thread-safe.
+/// </summary>
 internal sealed class WritesInFlight
 {
     private int _count;

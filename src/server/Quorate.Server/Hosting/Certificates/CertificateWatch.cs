@@ -3,7 +3,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting.Certificates;
 
-/// <summary>Keeps the metrics and the findings about a member's certificates up to date.</summary>
+/// <summary>
+/// Inspects a member's certificates every two seconds. It publishes their expiry times as metrics, and reports those that expire
+/// soon or cannot be used as findings of the member.
+/// </summary>
 /// <param name="secret">Null if the member has no cluster secret.</param>
 internal sealed class CertificateWatch(Member member, IReadOnlyList<CertificateUse> uses, SecretWatch? secret)
 {

@@ -8,7 +8,10 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Certificates;
 
-/// <summary>Follows a member's cluster secret through a rotation, and reports who still has to act.</summary>
+/// <summary>
+/// Checks a member's cluster secret on behalf of its rotation. It closes connections whose CA has been retired, and reports the
+/// callers that still use a previous CA or an expiring certificate.
+/// </summary>
 internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, TlsConnections peers,
     TlsConnections clients, EtcdLog log)
 {

@@ -128,7 +128,10 @@ internal sealed class ConfigFile
         }
     }
 
-    /// <summary>Finds a key that is meant to set the cluster secret, at the top level or in a section.</summary>
+    /// <summary>
+    /// Returns the line of a key that is meant to set the cluster secret, even if it is misspelt or in a section; null if there
+    /// is none.
+    /// </summary>
     private static int? FindSecretLine(YamlValue section, bool isTop = true)
     {
         foreach ((string name, YamlValue value, int line) in (section as YamlValue.Mapping)?.Entries ?? [])
@@ -269,7 +272,10 @@ internal sealed class ConfigFile
         return truth?.ToString().ToLowerInvariant();
     }
 
-    /// <summary>Returns a whole number in decimal digits, a duration in nanoseconds; null if it is none or too large.</summary>
+    /// <summary>
+    /// Converts a YAML number to the text of a flag: decimal digits, followed by "ns" for a duration. Returns null if the text is
+    /// not a whole number, or is out of the flag's range.
+    /// </summary>
     private static string? NumberText(FlagKind kind, string text)
     {
         if (ParseNumber(text) is not { } number || !decimal.IsInteger(number))

@@ -1,6 +1,9 @@
 namespace Quorate.Server.Hosting.Configuration;
 
-/// <summary>What was read from a command line with its environment, or from a configuration file.</summary>
+/// <summary>
+/// The values of flags, and the messages about them, that were read from the command line and the environment, or from a
+/// configuration file.
+/// </summary>
 internal sealed class ConfiguredValues
 {
     /// <summary>The text of each flag that is set, by the flag's name.</summary>

@@ -11,7 +11,7 @@ internal sealed record OldFlag
     private const string Experimental = "experimental-";
     private const string NoV2 = "the v2 API has been removed";
 
-    /// <summary>Maps flags that were replaced to their feature gates.</summary>
+    /// <summary>The old flags that feature gates have replaced, each with the name of its gate.</summary>
     private static readonly Dictionary<string, string> s_gates = new()
     {
         ["experimental-compact-hash-check-enabled"] = "CompactHashCheck",
@@ -22,7 +22,7 @@ internal sealed record OldFlag
         ["experimental-txn-mode-write-with-shared-buffer"] = "TxnModeWriteWithSharedBuffer",
     };
 
-    /// <summary>Maps flags without an effect to the reason.</summary>
+    /// <summary>The removed flags that are accepted but ignored, each with the explanation for its warning.</summary>
     private static readonly Dictionary<string, string> s_gone = new()
     {
         ["enable-v2"] = NoV2,
@@ -48,7 +48,10 @@ internal sealed record OldFlag
     /// <summary>The current flag, which defines the valid values; null if the old flag has no effect.</summary>
     public FlagDefinition? Flag { get; private init; }
 
-    /// <summary>Whether a flag without an effect is followed by a value, which a boolean is not.</summary>
+    /// <summary>
+    /// For a removed flag, whether the next argument may be its value and must be skipped too. That is not so for the boolean
+    /// ones.
+    /// </summary>
     public bool TakesValue => Name is not ("enable-v2" or "debug");
 
     /// <summary>

@@ -95,7 +95,10 @@ internal sealed class DiscoveryService(string name, ClusteringFlags clustering, 
         }
     }
 
-    /// <summary>Returns true after a change, and false if the watch may have missed one.</summary>
+    /// <summary>
+    /// Waits for a change under the prefix, from this revision on. Returns false if a compaction may have hidden one. In both
+    /// cases the caller lists the members again.
+    /// </summary>
     private async Task<bool> AwaitChangeAsync(string prefix, long revision, CancellationToken cancellation)
     {
         try

@@ -108,7 +108,7 @@ internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, Etcd
         }
         catch (SocketException)
         {
-            // Another member's name may not be published yet.
+            // Another member's name may not be in DNS yet. Treat it as having no addresses, instead of failing the discovery.
             return [];
         }
     }

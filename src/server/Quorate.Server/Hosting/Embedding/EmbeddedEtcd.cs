@@ -75,7 +75,10 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
 
     public void Dispose() => Task.Run(() => StopAsync(CancellationToken.None)).GetAwaiter().GetResult();
 
-    /// <summary>Begins the start, once. The task completes when the member serves clients.</summary>
+    /// <summary>
+    /// Begins to start the member, unless that has already begun. The member binds its ports and then waits for the host to
+    /// start. The task completes when it serves clients.
+    /// </summary>
     private Task<EtcdServer> BindPorts()
     {
         lock (_lock)

@@ -4,7 +4,9 @@ using Quorate.Server.Hosting;
 
 namespace Microsoft.Extensions.DependencyInjection;
 
-/// <summary>Adds a member of an etcd cluster to a .NET host.</summary>
+/// <summary>
+/// Extension methods that register an embedded etcd member with the dependency injection container of a .NET host.
+/// </summary>
 public static class EtcdServerServices
 {
     /// <summary>

@@ -5,7 +5,9 @@ namespace Quorate.Server.Hosting.Flags;
 /// <summary>The flags for feature gates and background work.</summary>
 internal sealed class FeatureFlags(FlagReader flags)
 {
-    /// <summary>The lower limit of <see cref="WatchProgressNotifyInterval"/>.</summary>
+    /// <summary>
+    /// The lower limit of <see cref="WatchProgressNotifyInterval"/>. A shorter interval is raised to it, with a warning.
+    /// </summary>
     public static readonly TimeSpan MinWatchProgressInterval = TimeSpan.FromMilliseconds(100);
 
     public Flag<string> Gates { get; } = flags.Text("feature-gates", "",

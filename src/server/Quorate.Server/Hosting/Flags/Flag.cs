@@ -24,7 +24,10 @@ internal sealed class Flag<T>(FlagDefinition definition, string? configured, T v
     /// <summary>The configured value, or else the default.</summary>
     public T Value => value;
 
-    /// <summary>The default. If that is a 0 that stands for another value, this is the other value.</summary>
+    /// <summary>
+    /// The value that the flag has in effect when it is not set. If its default of 0 stands for another value, such as 10m, this
+    /// is that value.
+    /// </summary>
     public T Fallback => fallback;
 
     public override (string Key, object? Value) LogField =>

@@ -1,6 +1,8 @@
 namespace Quorate.Server.Hosting.Flags;
 
-/// <summary>Members for flags and values of certain types.</summary>
+/// <summary>
+/// Extension members for reading flags: fallbacks for values that are not positive, lower limits, and URLs as texts.
+/// </summary>
 internal static class FlagExtensions
 {
     extension(Flag<long> flag)

@@ -10,8 +10,8 @@ namespace Quorate.Server.Hosting.Flags;
 internal static class FlagHelp
 {
     /// <summary>
-    /// Its flags are indented more deeply than those of <see cref="AllFlags"/>, so that a script that looks for the entry of a
-    /// flag still finds only one.
+    /// The first part of --help, with examples and the common flags. These are indented more deeply than the flags in
+    /// <see cref="AllFlags"/>, so that a script that looks for the entry of a flag still finds only one.
     /// </summary>
     public const string Introduction = """
         etcd runs one member of a distributed key-value store.

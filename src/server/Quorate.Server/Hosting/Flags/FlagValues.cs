@@ -22,7 +22,10 @@ internal static class FlagValues
         _ => null,
     };
 
-    /// <summary>Checks an unsigned number of 32 bits, for which etcd has different messages.</summary>
+    /// <summary>
+    /// Returns why a text is not an unsigned 32-bit number; null if it is one. etcd words these errors differently from those of
+    /// its other numeric flags.
+    /// </summary>
     public static string? GetUInt32Error(string text) => GetUnsignedError(text, uint.MaxValue, "invalid syntax") is { } reason
         ? $"strconv.ParseUint: parsing \"{text}\": {reason}"
         : null;

@@ -5,7 +5,9 @@ namespace Quorate.Server.Hosting.Flags;
 /// <summary>The flags for the storage, listeners, timeouts and limits of one member.</summary>
 internal sealed class MemberFlags(FlagReader flags)
 {
-    /// <summary>The lower limit of <see cref="RaftReadTimeout"/> and <see cref="RaftWriteTimeout"/>.</summary>
+    /// <summary>
+    /// The lower limit of <see cref="RaftReadTimeout"/> and <see cref="RaftWriteTimeout"/>. Shorter values are raised to it.
+    /// </summary>
     public static readonly TimeSpan MinRaftTimeout = TimeSpan.FromSeconds(5);
 
     public Flag<string> Name { get; } = flags.Text("name", "default",

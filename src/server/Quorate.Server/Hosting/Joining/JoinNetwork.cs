@@ -127,7 +127,9 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
     }
 
-    /// <exception cref="EtcdException">The endpoint is unreachable, or a member that waits for its cluster.</exception>
+    /// <exception cref="EtcdException">
+    /// The endpoint is unreachable, or it is a member that still waits for its cluster.
+    /// </exception>
     private async Task<bool> RespondsToHttpAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
         try

@@ -12,7 +12,9 @@ internal static class LocalAddresses
     public static bool Contains(IPAddress address) => IPAddress.IsLoopback(address)
         || (SourceFor(address) is { } source && (source.Equals(address) || IPAddress.IsLoopback(source)));
 
-    /// <summary>Whether a server could listen there now.</summary>
+    /// <summary>
+    /// Whether a TCP socket can be bound to this address and port now, which this finds out by binding one briefly.
+    /// </summary>
     public static bool IsFree(IPEndPoint place)
     {
         try

@@ -160,7 +160,10 @@ internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets
         await HttpEndpoints.TextAsync(context, status, $"{text}\n").ConfigureAwait(false);
     }
 
-    /// <summary><see cref="WaitingMember.Path"/> describes the requests and their answers.</summary>
+    /// <summary>
+    /// Returns the HTTP status and body for a request to <see cref="WaitingMember.Path"/>. A GET describes this waiting member,
+    /// and a POST makes it found a new cluster.
+    /// </summary>
     private async Task<(int Status, string Text)> DecideAsync(HttpRequest request, Joiner joiner)
     {
         // Refuse browsers, so that a web page cannot found a cluster. They send an Origin header with every POST, even from a

@@ -12,7 +12,10 @@ namespace Quorate.Server.Hosting.Network;
 /// </summary>
 internal static class DefaultHost
 {
-    /// <summary>Returns the options with addresses that others can reach.</summary>
+    /// <summary>
+    /// Returns the options with this machine's address in each advertised URL that still has its default while the member listens
+    /// on 0.0.0.0. Without a default route, they stay unchanged.
+    /// </summary>
     public static EtcdOptions Apply(EtcdOptions options, EtcdLog log)
     {
         (Flag<IReadOnlyList<EtcdUrl>> Advertised, EtcdUrl Listening)[] pairs =

@@ -83,7 +83,10 @@ internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
         }
     }
 
-    /// <summary>Returns the URL under which others can use a listener.</summary>
+    /// <summary>
+    /// Returns the URL to advertise for a listener. Its host is a name from the certificate if TLS needs one, and 0.0.0.0 is
+    /// otherwise replaced by the chosen address.
+    /// </summary>
     private async Task<string> AnnounceAsync(EtcdUrl listener, IPAddress? chosen, string certFile, bool isForPeers,
         CancellationToken cancellation)
     {

@@ -37,7 +37,10 @@ internal sealed class PeerTlsGuard(EtcdOptions given)
         }
     }
 
-    /// <summary>Records whether the member, which has just started, depends on a secret.</summary>
+    /// <summary>
+    /// Stores in the data directory whether the member, which has just started, enforces a cluster secret. <c>Check</c> reads
+    /// that at the next start.
+    /// </summary>
     public void Record()
     {
         if (!given.Security.Secret.IsEnforced)

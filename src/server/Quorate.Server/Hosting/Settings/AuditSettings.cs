@@ -11,7 +11,7 @@ internal static class AuditSettings
     private const int NotADirectory = 20;
     private const int ReadOnlyFileSystem = 30;
 
-    /// <summary>Returns null without --audit-log.</summary>
+    /// <summary>Opens the audit log, and checks that it can be written. Returns null without --audit-log.</summary>
     /// <exception cref="OptionsException">The rotation is malformed, or the path can never be written.</exception>
     public static async Task<AuditLog?> OpenAsync(EtcdOptions options, EtcdLog log)
     {

@@ -3,7 +3,7 @@ namespace Quorate.Server.Hosting.Settings;
 /// <summary>Chooses the quota for a member that has no --quota-backend-bytes.</summary>
 internal static class DefaultQuota
 {
-    /// <summary>etcd's default, in bytes.</summary>
+    /// <summary>The smallest quota that is chosen, in bytes. It is etcd's default.</summary>
     private const long Least = 2L << 30;
 
     /// <summary>
@@ -13,8 +13,8 @@ internal static class DefaultQuota
     private const long Most = 8L << 30;
 
     /// <summary>
-    /// A quarter of a file system of this size in bytes, within the limits above. The rest is for the log and a received
-    /// snapshot.
+    /// Returns the quota for a file system of this size in bytes: a quarter of it, but at least 2 GiB and at most 8 GiB. The rest
+    /// is for the write-ahead log and a received snapshot.
     /// </summary>
     public static long ForDisk(long size) => Math.Clamp(size / 4, Least, Most);
 

@@ -11,14 +11,19 @@ internal static class SecretUrls
     /// <summary>The most local addresses to put into a certificate, because a Kubernetes node can have thousands.</summary>
     private const int MaxLocalAddresses = 32;
 
-    /// <summary>The URLs that need TLS. Those for metrics and probes do not.</summary>
+    /// <summary>
+    /// Returns the flags whose URLs must use TLS with a cluster secret. --listen-metrics-urls is not among them.
+    /// </summary>
     public static IEnumerable<Flag<IReadOnlyList<EtcdUrl>>> FlagsOf(EtcdOptions options) =>
     [
         options.Member.ListenPeerUrls, options.Member.ListenClientUrls, options.Member.ListenClientHttpUrls,
         options.Clustering.AdvertisePeerUrls, options.Clustering.AdvertiseClientUrls,
     ];
 
-    /// <summary>Switches the default and the chosen URLs to https. Configured http URLs have been refused before.</summary>
+    /// <summary>
+    /// With a cluster secret, switches the default and the automatically chosen URLs to https; validation has already refused
+    /// configured http URLs. With --cluster-secret-allow-http, it instead adds an https URL beside each client listen URL.
+    /// </summary>
     public static EtcdOptions Apply(EtcdOptions options)
     {
         if (!options.Security.Secret.IsUsed)
