@@ -65,7 +65,8 @@ public sealed class AnswerQueueTests
     public void All_queues_of_unsent_watch_responses_together_stay_within_the_memory_budget()
     {
         Account account = _accounts.Create();
-        AnswerQueue[] queues = [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];
+        AnswerQueue[] queues =
+            [.. Enumerable.Range(0, 100).Select(_ => new AnswerQueue(1_000_000, account, () => { }))];
         int added = queues.Sum(queue => Enumerable.Range(0, 30).Count(_ => queue.TryAdd(Answer(100_000), maySplit: false)));
         Assert.InRange(added, 20, 40);
         Array.ForEach(queues, queue => queue.Dispose());

@@ -29,7 +29,7 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     /// The shared streams to members. Clients that require a leader have separate ones, because a member ends such a stream when
     /// it loses its leader, which must not affect the other clients.
     /// </summary>
-    private readonly ConcurrentDictionary<(string Caller, bool RequiresLeader, long Stream), Renewals> _renewals = [];
+    private readonly ConcurrentDictionary<(string Caller, bool RequiresLeader, long Stream), RenewalStream> _renewals = [];
 
     public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context) =>
         CallAsync(context, (client, options) => client.LeaseGrantAsync(request, options));
@@ -71,8 +71,9 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
                 ? StreamOf(requestStream.Current.ID).RenewAsync(requestStream.Current.ID, ending)
                 : null;
 
-        Renewals StreamOf(long id) => _renewals.GetOrAdd((caller, requiresLeader, (long)((ulong)id % Streams)),
-            key => new Renewals(renewing, headers, supervisor, ended => _renewals.TryRemove(KeyValuePair.Create(key, ended))));
+        RenewalStream StreamOf(long id) => _renewals.GetOrAdd((caller, requiresLeader, (long)((ulong)id % Streams)),
+            key => new RenewalStream(
+                renewing, headers, supervisor, ended => _renewals.TryRemove(KeyValuePair.Create(key, ended))));
     }
 
     private Task<T> CallAsync<T>(ServerCallContext context, Func<Lease.LeaseClient, CallOptions, AsyncUnaryCall<T>> call,

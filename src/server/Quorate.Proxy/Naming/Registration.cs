@@ -23,7 +23,8 @@ internal sealed class Registration(EtcdClient client, string address, string pre
             {
                 await using EtcdSession session = await client.OpenSessionAsync(ttl, cancellation).ConfigureAwait(false);
                 string name = JsonSerializer.Serialize(new ProxyName(HostName), ProxyJson.Plain.ProxyName);
-                byte[] entry = JsonSerializer.SerializeToUtf8Bytes(new ProxyEntry(0, address, name), ProxyJson.Plain.ProxyEntry);
+                byte[] entry = JsonSerializer.SerializeToUtf8Bytes(
+                    new ProxyEntry(0, address, name), ProxyJson.Plain.ProxyEntry);
                 await client.PutAsync($"{prefix}/{address}", entry, session.LeaseId, cancellation).ConfigureAwait(false);
                 log.Info("registered session with lease", ("addr", address), ("lease-ttl", (long)ttl.TotalSeconds));
                 using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation, session.Lost);

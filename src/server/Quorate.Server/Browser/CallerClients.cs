@@ -58,7 +58,8 @@ internal sealed class CallerClients(int maxMessageBytes, Supervisor supervisor)
         };
     }
 
-    private sealed class Router(CallerClients owner, RequestDelegate serve, Func<Uri, string?> findObstacle) : DelegatingHandler
+    private sealed class Router(CallerClients owner, RequestDelegate serve, Func<Uri, string?> findObstacle)
+        : DelegatingHandler
     {
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request,
             CancellationToken cancellationToken)

@@ -116,7 +116,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         _empty ??= given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
-        DataDirectory.Inspect(unbound.DataDirectory, log);
+        DataDirectorySetup.Inspect(unbound.DataDirectory, log);
 
         var tls = new TlsSettings(unbound, log);
         (TlsFiles peerTls, TlsFiles clientTls) = (tls.Peers, tls.Clients);
@@ -130,7 +130,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
         StartupLogLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
-        DataDirectory.Prepare(bound.DataDirectory, log);
+        DataDirectorySetup.Prepare(bound.DataDirectory, log);
         _audit = await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
         SettingWarnings.Write(bound, log);
         if (bound.Member.MemoryMlock.Value)
@@ -241,7 +241,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     {
         if (options.Join.IsUsed && _completed is null)
         {
-            var urls = new JoinUrls(options, log) { Waiting = _empty is null ? null : Waiting };
+            var urls = new MemberUrlChooser(options, log) { Waiting = _empty is null ? null : Waiting };
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
@@ -274,7 +274,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 throw new OptionsException("discovery URL should not be set when joining existing initial cluster");
             }
 
-            await using var service = new DiscoveryService(options.Name, clustering, log);
+            await using var service = new DiscoveryClient(options.Name, clustering, log);
             string registered = await service.FindAsync(cancellation).ConfigureAwait(false);
             return options.With((clustering.InitialCluster, registered), (clustering.InitialClusterToken, token));
         }
@@ -298,7 +298,8 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
-            GetCertificateError = () => CertifiedHost.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
+            GetCertificateError = () =>
+                CertifiedHost.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
         };
         var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.Tls.Join, calls);
         return new Joiner(settings, member, network, transport) { SpentId = _spentId };

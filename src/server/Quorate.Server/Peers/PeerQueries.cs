@@ -15,7 +15,7 @@ namespace Quorate.Server.Peers;
 /// <summary>
 /// Requests to other members that are not raft messages (spec 04 §4). <see cref="IPeerTransport"/> describes each of them.
 /// </summary>
-internal sealed class PeerQueries(HttpClient client, SocketUrls sockets)
+internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
 {
     private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_downgradeLimit = TimeSpan.FromSeconds(10);

@@ -64,7 +64,7 @@ public sealed partial class PeerTransport : IPeerTransport
     /// <summary>The handler of <see cref="Client"/>, which knows how to connect to peers.</summary>
     internal SocketsHttpHandler Connections { get; }
 
-    internal SocketUrls Sockets { get; } = new();
+    internal UnixSocketUrls Sockets { get; } = new();
 
     internal TimeProvider Time { get; }
 

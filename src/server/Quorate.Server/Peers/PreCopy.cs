@@ -270,7 +270,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     {
         using HttpRequestMessage request = transport.Request(HttpMethod.Post, peer.Url + path);
         request.Headers.Add(PeerHeaders.RaftTo, peer.Id.ToString("x"));
-        request.Headers.Add(PreCopyPart.Header, new PreCopyPart(session.Id, session.Requests++, session.Done, total).ToString());
+        request.Headers.Add(PreCopyPart.Header,
+            new PreCopyPart(session.Id, session.Requests++, session.Done, total).ToString());
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(peer.Gone);
         limit.CancelAfter(Patience);
         request.Content = new StreamedContent((body, _) =>

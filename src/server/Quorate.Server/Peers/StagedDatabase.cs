@@ -58,7 +58,8 @@ internal sealed class StagedDatabase : IDisposable
     /// <param name="index">For the last request, the index of the snapshot whose database the file becomes.</param>
     /// <exception cref="IOException">The request broke off, or the disk has failed.</exception>
     /// <exception cref="FormatException">The body is malformed.</exception>
-    public async Task<bool> StoreAsync(ulong sender, PreCopyPart part, Stream body, ulong? index, CancellationToken cancellation)
+    public async Task<bool> StoreAsync(ulong sender, PreCopyPart part, Stream body, ulong? index,
+        CancellationToken cancellation)
     {
         string name = NameOf(part);
         using IFile? file = Open(sender, part, $"{_directory}/{name}");

@@ -69,13 +69,13 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
     /// </summary>
     public ulong Signature()
     {
-        ulong hash = Fingerprint.Of(Subject, Fingerprint.Of(Method, Fingerprint.Of(Caller.Name, (ulong)Outcome)));
+        ulong hash = SeededHash.Of(Subject, SeededHash.Of(Method, SeededHash.Of(Caller.Name, (ulong)Outcome)));
         foreach (ref readonly RecordedAccess access in Keys.AsSpan())
         {
-            hash = Fingerprint.Of(access.End.Span, Fingerprint.Of(access.Key.Span, hash + (ulong)access.Action));
+            hash = SeededHash.Of(access.End.Span, SeededHash.Of(access.Key.Span, hash + (ulong)access.Action));
         }
 
-        return Fingerprint.Of(Error, hash);
+        return SeededHash.Of(Error, hash);
     }
 
     public CallRecord ToMessage(ulong member, long repeats) => new()

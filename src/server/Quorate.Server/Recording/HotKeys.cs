@@ -33,7 +33,7 @@ internal sealed class HotKeys
     public void Add(ReadOnlySpan<byte> key, in LoadSum load)
     {
         key = key[..Math.Min(key.Length, MaxKey + 1)];
-        ulong fingerprint = Fingerprint.Of(key);
+        ulong fingerprint = SeededHash.Of(key);
         int first = (int)(fingerprint % Sets) * Ways, weakest = first;
         for (int place = first; place < first + Ways; place++)
         {

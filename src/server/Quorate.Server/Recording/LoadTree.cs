@@ -16,7 +16,7 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
     /// </summary>
     private const double Negligible = 1.0 / 512;
 
-    private readonly Dictionary<byte[], Node> _nodes = new(Fingerprint.Comparer);
+    private readonly Dictionary<byte[], Node> _nodes = new(SeededHash.Comparer);
     private readonly Node _root = new([], null, default);
     private Dictionary<byte[], Node>.AlternateLookup<ReadOnlySpan<byte>>? _bySpan;
     private Node? _latest;

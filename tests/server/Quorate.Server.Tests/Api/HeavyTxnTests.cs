@@ -130,7 +130,7 @@ public sealed class HeavyTxnTests
         ByteString RandomKey() => ByteString.CopyFrom([.. random.GetItems<byte>([0, 1, 2, 3], random.Next(1, 4))]);
         for (int round = 0; round < 2000; round++)
         {
-            var merged = new DeletedKeys();
+            var merged = new TxnDeleteRanges();
             List<(ByteString Start, ByteString End)> ranges =
                 [.. Enumerable.Range(0, 5).Select(_ => (RandomKey(), random.Next(2) == 0 ? ByteString.Empty : RandomKey()))];
             ranges.ForEach(range => merged.Add(range.Start, range.End));

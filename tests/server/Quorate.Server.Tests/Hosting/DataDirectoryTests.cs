@@ -18,7 +18,7 @@ public sealed class DataDirectoryTests : IDisposable
     [NotOnWindows]
     public void The_missing_parents_of_a_data_directory_are_created_with_owner_only_permissions()
     {
-        DataDirectory.Prepare($"{_directory.FullName}/a/b/data", EtcdLog.Default);
+        DataDirectorySetup.Prepare($"{_directory.FullName}/a/b/data", EtcdLog.Default);
 
         Assert.All(["a", "a/b", "a/b/data"], name => Assert.Equal(
             UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
@@ -31,7 +31,7 @@ public sealed class DataDirectoryTests : IDisposable
         string file = Path.Combine(_directory.FullName, "file");
         File.WriteAllText(file, "kept");
 
-        string message = Assert.Throws<IOException>(() => DataDirectory.Prepare($"{file}/data", EtcdLog.Default)).Message;
+        string message = Assert.Throws<IOException>(() => DataDirectorySetup.Prepare($"{file}/data", EtcdLog.Default)).Message;
 
         Assert.StartsWith("cannot access data directory: ", message, StringComparison.Ordinal);
         Assert.Contains(file, message, StringComparison.Ordinal);

@@ -112,7 +112,7 @@ public sealed class DiscoveryTests
         double delay, double limit)
     {
         using var log = new RecordedLog();
-        EtcdClientOptions client = DiscoveryService.ToOptions(
+        EtcdClientOptions client = DiscoveryClient.ToOptions(
             Options($"--discovery-keepalive-time={time}", $"--discovery-keepalive-timeout={timeout}").Discovery, log.Log);
 
         Assert.Equal((TimeSpan.FromSeconds(delay), TimeSpan.FromSeconds(limit)), (client.KeepAliveTime, client.KeepAliveTimeout));
@@ -128,7 +128,7 @@ public sealed class DiscoveryTests
             $"--name=m{number}", $"--initial-advertise-peer-urls=http://127.1.1.{number}:2380",
             "--discovery-token=tkn", $"--discovery-endpoints={service.Address}:{service.ClientPort}", .. arguments,
         ]);
-        await using var discovery = new DiscoveryService(options.Name, options.Clustering, log.Log);
+        await using var discovery = new DiscoveryClient(options.Name, options.Clustering, log.Log);
         return await discovery.FindAsync(TestContext.Current.CancellationToken);
     }
 

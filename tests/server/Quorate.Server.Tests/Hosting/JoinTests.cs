@@ -139,7 +139,7 @@ public sealed class JoinTests : IDisposable
             var log = new RecordedLog().Log;
             EtcdOptions given = Parse($"--data-dir={_directory.FullName}", "--join=a,b", $"--peer-cert-file={cert}",
                 $"--cert-file={cert}", $"--listen-peer-urls=https://{address}:1", $"--listen-client-urls=https://{address}:2");
-            (EtcdOptions options, ChosenHosts chosen) = await new JoinUrls(given, log)
+            (EtcdOptions options, ChosenHosts chosen) = await new MemberUrlChooser(given, log)
             {
                 Resolve = (_, _) => Task.FromResult(Array.ConvertAll(dns, IPAddress.Parse)),
                 Waiting = () => (hasWaited, dns) = (true, [address]),
@@ -229,7 +229,8 @@ public sealed class JoinTests : IDisposable
         string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
-            await new JoinUrls(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log).ApplyAsync(_limit.Token);
+            await new MemberUrlChooser(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log)
+                .ApplyAsync(_limit.Token);
 
         Assert.Equal(expected, $"{options.Member.ListenPeerUrls.Text} {options.Clustering.AdvertisePeerUrls.Text} "
             + $"{options.Member.ListenClientUrls.Text} {options.Clustering.AdvertiseClientUrls.Text}");
@@ -252,7 +253,7 @@ public sealed class JoinTests : IDisposable
         new ChosenHosts(IPAddress.Loopback, []).Write(options.Record);
 
         options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1");
-        Assert.Equal(IPAddress.Loopback, (await new JoinUrls(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
+        Assert.Equal(IPAddress.Loopback, (await new MemberUrlChooser(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
     }
 
     [Theory]

@@ -156,10 +156,11 @@ internal static class RequestValidation
     /// Throws if a branch puts a key twice, or both puts and deletes it, and returns the keys that it puts and deletes. The order
     /// of nested transactions affects which conflicts are found, as in etcd (spec 02 §5.3).
     /// </summary>
-    private static void CheckDuplicates(RepeatedField<RequestOp> branch, out HashSet<ByteString> puts, out DeletedKeys deletes)
+    private static void CheckDuplicates(RepeatedField<RequestOp> branch, out HashSet<ByteString> puts,
+        out TxnDeleteRanges deletes)
     {
         puts = [];
-        deletes = new DeletedKeys();
+        deletes = new TxnDeleteRanges();
         foreach (RequestOp operation in branch.Items())
         {
             if (operation.RequestDeleteRange is { } delete)
@@ -175,8 +176,8 @@ internal static class RequestValidation
                 continue;
             }
 
-            CheckDuplicates(nested.Success, out HashSet<ByteString> thenPuts, out DeletedKeys thenDeletes);
-            CheckDuplicates(nested.Failure, out HashSet<ByteString> elsePuts, out DeletedKeys elseDeletes);
+            CheckDuplicates(nested.Success, out HashSet<ByteString> thenPuts, out TxnDeleteRanges thenDeletes);
+            CheckDuplicates(nested.Failure, out HashSet<ByteString> elsePuts, out TxnDeleteRanges elseDeletes);
             thenPuts.UnionWith(elsePuts);
             foreach (ByteString key in thenPuts)
             {

@@ -82,7 +82,8 @@ internal sealed class JsonGateway
         MethodRecorder recorder = method.Recorder;
         recorder.Started(version: null);
         Status status = ReadTimeout(http, out TimeSpan? timeout);
-        using (WorkCounter.Call? work = recorder is { IsUnary: true, IsLongLived: false } ? _context.GatewayWork.Begin() : null)
+        using (WorkCounter.Call? work =
+            recorder is { IsUnary: true, IsLongLived: false } ? _context.GatewayWork.Begin() : null)
         {
             ConnectionCharges charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };

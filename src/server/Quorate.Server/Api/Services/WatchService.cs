@@ -26,8 +26,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         RunAsync(requestStream, responseStream, context);
 
     /// <summary>Like <c>Watch</c>, but writes encoded responses instead of protobuf messages.</summary>
-    public Task WatchInFrames(IAsyncStreamReader<WatchRequest> requestStream, IServerStreamWriter<WatchFrame> responseStream,
-        ServerCallContext context) =>
+    public Task WatchInFrames(IAsyncStreamReader<WatchRequest> requestStream,
+        IServerStreamWriter<WatchFrame> responseStream, ServerCallContext context) =>
         RunAsync(requestStream, responseStream, context);
 
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)

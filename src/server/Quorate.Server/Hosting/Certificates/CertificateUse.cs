@@ -12,7 +12,8 @@ namespace Quorate.Server.Hosting.Certificates;
 /// </summary>
 /// <param name="name">A label for metrics.</param>
 /// <param name="own">Null if the member presents no certificate in this role.</param>
-internal sealed class CertificateUse(string name, ICertificateSource? own, string certFile, CertificateTrust trust, string caFile)
+internal sealed class CertificateUse(string name, ICertificateSource? own, string certFile, CertificateTrust trust,
+    string caFile)
 {
     /// <summary>The public keys of the CAs that have verified a certificate, also in earlier versions of the file.</summary>
     private readonly HashSet<string> _usedKeys = [];

@@ -12,8 +12,8 @@ namespace Quorate.Server.Hosting.Certificates;
 /// Checks a member's cluster secret on behalf of its rotation. It closes connections whose CA has been retired, and reports the
 /// callers that still use a previous CA or an expiring certificate.
 /// </summary>
-internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file, TlsConnections peers,
-    TlsConnections clients, EtcdLog log)
+internal sealed class SecretWatch(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file,
+    TlsConnections peers, TlsConnections clients, EtcdLog log)
 {
     /// <summary>
     /// The most callers that a report names. The limit is low because a member's report has to fit into an HTTP header.

@@ -19,7 +19,8 @@ namespace Quorate.Server.Hosting.Joining;
 /// the process is alive but not ready, and accepts the request to found a cluster. It speaks no HTTP/2, so gRPC clients choose
 /// another member.
 /// </summary>
-internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets, TlsFiles tls, EtcdLog log) : IAsyncDisposable
+internal sealed class WaitingPorts(HttpListeners listeners, BoundSockets sockets, TlsFiles tls, EtcdLog log)
+    : IAsyncDisposable
 {
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(200);
 

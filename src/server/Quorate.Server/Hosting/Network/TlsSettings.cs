@@ -117,7 +117,8 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         return new TlsFiles
         {
             Issued = new RenewingCertificate(_secret!, select,
-                () => new Identity(Owner, User: null) { Hosts = SecretUrls.FindHosts(options) }, lifetime, TimeProvider.System),
+                () => new Identity(Owner, User: null) { Hosts = SecretUrls.FindHosts(options) }, lifetime,
+                TimeProvider.System),
             Callers = new TlsConnections(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
             CertFile = path,
             KeyFile = path,

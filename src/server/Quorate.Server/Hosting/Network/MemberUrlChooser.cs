@@ -11,7 +11,7 @@ namespace Quorate.Server.Hosting.Network;
 /// <summary>
 /// Chooses the URLs that the flags of a member with --join leave out. etcd's default, localhost, is of no use to other hosts.
 /// </summary>
-internal sealed class JoinUrls(EtcdOptions options, EtcdLog log)
+internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
 {
     private const int ClientPort = 2379;
     private const int PeerPort = 2380;

@@ -11,7 +11,7 @@ namespace Quorate.Server.Peers;
 /// Supports peer URLs with Unix sockets, such as unix://localhost:2380 (spec 06 §9.1). .NET's HTTP client does not know this
 /// scheme, so each socket gets an invented host name that stands for its path.
 /// </summary>
-internal sealed class SocketUrls
+internal sealed class UnixSocketUrls
 {
     private readonly ConcurrentDictionary<string, string> _paths = new();
 

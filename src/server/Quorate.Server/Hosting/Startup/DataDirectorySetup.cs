@@ -5,7 +5,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Hosting.Startup;
 
 /// <summary>Checks the data directory before anything is started (spec 06 §7.3, §8.5).</summary>
-internal static class DataDirectory
+internal static class DataDirectorySetup
 {
     private const UnixFileMode Recommended = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
 

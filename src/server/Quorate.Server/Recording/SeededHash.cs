@@ -6,10 +6,10 @@ namespace Quorate.Server.Recording;
 /// A 64-bit hash with a random seed for each process. Among the few thousand entries of a table, collisions are so unlikely that
 /// equal hashes can be taken for equal data, which is not true of the 32 bits of <see cref="HashCode"/>.
 /// </summary>
-internal sealed class Fingerprint : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
+internal sealed class SeededHash : IEqualityComparer<byte[]>, IAlternateEqualityComparer<ReadOnlySpan<byte>, byte[]>
 {
     /// <summary>Compares byte arrays by their content. It also lets a dictionary look up a span without copying it.</summary>
-    public static readonly Fingerprint Comparer = new();
+    public static readonly SeededHash Comparer = new();
 
     /// <summary>
     /// 2^64 divided by the golden ratio, the usual constant of multiplicative hashing, which spreads similar inputs widely.

@@ -12,7 +12,7 @@ namespace Quorate.Proxy.Leases;
 /// Renews leases for clients of the same user, over one stream to a member. The stream is opened with the first renewal, and
 /// again at another member after a failure. It is closed after a minute without renewals.
 /// </summary>
-internal sealed class Renewals(EtcdClient client, Metadata headers, Supervisor supervisor, Action<Renewals> ended)
+internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervisor supervisor, Action<RenewalStream> ended)
 {
     private const int MaxWaits = 10;
 

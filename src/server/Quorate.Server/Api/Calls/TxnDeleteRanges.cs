@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Calls;
 /// The keys that the deletions of a transaction cover, as sorted ranges that do not overlap. As in etcd, a range without an end
 /// covers nothing here (spec 02 §5.3).
 /// </summary>
-internal sealed class DeletedKeys
+internal sealed class TxnDeleteRanges
 {
     private readonly List<(ByteString Start, ByteString End)> _ranges = [];
 
@@ -30,7 +30,7 @@ internal sealed class DeletedKeys
         _ranges.Insert(first, (start, end));
     }
 
-    public void Add(DeletedKeys other) => other._ranges.ForEach(range => Add(range.Start, range.End));
+    public void Add(TxnDeleteRanges other) => other._ranges.ForEach(range => Add(range.Start, range.End));
 
     public bool Contains(ByteString key) =>
         FirstEndingAbove(key) is var index && index < _ranges.Count && !IsBelow(key, _ranges[index].Start);

@@ -15,7 +15,7 @@ namespace Quorate.Server.Hosting.Discovery;
 /// until as many have registered as the cluster should have (spec 04 §8.10).
 /// </summary>
 /// <param name="name">The name of this member.</param>
-internal sealed class DiscoveryService(string name, ClusteringFlags clustering, EtcdLog log) : IAsyncDisposable
+internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, EtcdLog log) : IAsyncDisposable
 {
     private const string Registry = "/_etcd/registry/";
     private const int MaxBackoffSeconds = 256;

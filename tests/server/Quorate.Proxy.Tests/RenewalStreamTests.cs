@@ -8,7 +8,7 @@ using Quorate.Proxy.Leases;
 
 namespace Quorate.Proxy.Tests;
 
-public sealed class RenewalsTests
+public sealed class RenewalStreamTests
 {
     /// <summary>gRPC's client lets this exception through if the member refuses the stream during the write.</summary>
     [Fact]
@@ -19,7 +19,7 @@ public sealed class RenewalsTests
             new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
 
         LeaseKeepAliveResponse response =
-            await new Renewals(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None);
+            await new RenewalStream(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None);
 
         Assert.Equal((5, 7), (response.ID, response.TTL));
     }
@@ -30,7 +30,7 @@ public sealed class RenewalsTests
         var leases = new RevokedLease();
         await using FakeServer member = await FakeServer.StartAsync(leases);
         await using var client = new EtcdClient(member.Endpoint);
-        var renewals = new Renewals(client, [], Supervisor.Default, _ => { });
+        var renewals = new RenewalStream(client, [], Supervisor.Default, _ => { });
         Task<LeaseKeepAliveResponse> before = renewals.RenewAsync(5, CancellationToken.None);
         await leases.Revoked.Task;
 
@@ -47,7 +47,7 @@ public sealed class RenewalsTests
         var leases = new SilentLease(5);
         await using FakeServer member = await FakeServer.StartAsync(leases);
         await using var client = new EtcdClient(member.Endpoint);
-        var renewals = new Renewals(client, [], Supervisor.Default, _ => { });
+        var renewals = new RenewalStream(client, [], Supervisor.Default, _ => { });
         using var stop = new CancellationTokenSource();
         Task crowd = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => renewals.RenewAsync(5, stop.Token)));
 
@@ -65,7 +65,8 @@ public sealed class RenewalsTests
         await using FakeServer member = await FakeServer.StartAsync(new Leases(new RpcException(new Status(code, text))));
         await using var client = new EtcdClient(member.Endpoint);
 
-        Assert.Equal(7, (await new Renewals(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None)).TTL);
+        Assert.Equal(7, (await new RenewalStream(client, [], Supervisor.Default, _ => { })
+            .RenewAsync(5, CancellationToken.None)).TTL);
     }
 
     /// <summary>A member at which the lease is revoked while the response to its first renewal is on its way.</summary>
