@@ -84,11 +84,17 @@ public interface IMember
     /// <inheritdoc cref="Findings.ReplacementDue"/>
     internal TimeSpan? ReplacementDue => null;
 
-    /// <summary>Lists a spare, and as the leader takes the next step towards its place.</summary>
+    /// <summary>
+    /// Handles the offer of a host to be a spare. Any member adds the host to its list of spares; the leader also takes the next
+    /// step to make it a voter, if one is needed.
+    /// </summary>
     internal Task<Protocol.Verdicts.SpareOfferResponse> OfferSpareAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
         throw new NotSupportedException();
 
-    /// <summary>Notes that a host is to leave, and as the leader says whether it may.</summary>
+    /// <summary>
+    /// Handles a request to drain a host, which means to move its vote elsewhere. The leader's response says whether the host may
+    /// be stopped.
+    /// </summary>
     internal Task<Protocol.Verdicts.DrainResponse> DrainAsync(Protocol.Verdicts.DrainRequest request) =>
         throw new NotSupportedException();
 
@@ -123,7 +129,10 @@ public interface IMember
     /// </summary>
     ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation);
 
-    /// <summary>Proposes a request in the turns of a client's account, unless its call is cancelled first.</summary>
+    /// <summary>
+    /// Proposes a request on behalf of a client's call. The request is queued fairly under that client's account, and is dropped
+    /// if the call is cancelled before its turn.
+    /// </summary>
     internal ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
         ProposeAsync(request, call?.CancellationToken ?? cancellation);
 
@@ -136,7 +145,10 @@ public interface IMember
     /// </summary>
     ValueTask ReadBarrierAsync(CancellationToken cancellation);
 
-    /// <summary>The same, but it also ends if a call is cancelled. It has the type of a proposal, and no result.</summary>
+    /// <summary>
+    /// Like <see cref="ReadBarrierAsync"/>, but the wait also ends if the client's call is cancelled. The result has no meaning;
+    /// the method only has the return type of a proposal so that callers can await both in the same way.
+    /// </summary>
     internal async ValueTask<object> BeginReadBarrier(ICall? call, CancellationToken cancellation)
     {
         await ReadBarrierAsync(call?.CancellationToken ?? cancellation).ConfigureAwait(false);
@@ -162,7 +174,9 @@ public interface IMember
     /// </summary>
     Task<long> RenewLeaseAsync(long id, CancellationToken cancellation);
 
-    /// <summary>Renews a lease for a call, which takes turns with others if renewals have to wait.</summary>
+    /// <summary>
+    /// Renews a lease on behalf of a client's call. If renewals have to wait for a connection to the leader, callers take turns.
+    /// </summary>
     internal Task<long> RenewLeaseAsync(long id, ICall? call, CancellationToken cancellation) =>
         RenewLeaseAsync(id, cancellation);
 
@@ -176,7 +190,8 @@ public interface IMember
     Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation);
 
     /// <summary>
-    /// The same for many leases, with one quorum round. Returns their TTLs, with 0 for each that must be renewed by itself.
+    /// Like <see cref="RenewLocalLeaseAsync"/> for many leases, with a single confirmation by a quorum. Returns their TTLs in
+    /// seconds, with 0 for each lease that must be renewed by a request of its own.
     /// </summary>
     internal Task<long[]> RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
         Task.FromResult(new long[ids.Length]);

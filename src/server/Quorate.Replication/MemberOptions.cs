@@ -43,13 +43,19 @@ public sealed partial record MemberOptions
 
     internal SharedSettings SharedSettings { get; init; }
 
-    /// <summary>Whether all data directories beside its own are earlier or later ones of this member.</summary>
+    /// <summary>
+    /// Whether all directories beside the data directory are earlier or later data directories of this same member. The member
+    /// then marks those in which it has run before, so that they are not started by mistake.
+    /// </summary>
     internal bool FencesSiblings { get; init; }
 
     /// <summary>For a first start with --join, the cluster that lists this member as a learner; otherwise null.</summary>
     internal RemoteCluster? Enrolled { get; init; }
 
-    /// <summary>Whether the member is not ready once it has published itself, but only when its owner says so.</summary>
+    /// <summary>
+    /// Whether the member waits for the checks of a cold start before it serves clients. Otherwise it serves as soon as it has
+    /// published its name and client URLs.
+    /// </summary>
     internal bool AwaitsAdmission { get; init; }
 
     /// <summary>The value of --zone; empty for none.</summary>
@@ -90,8 +96,9 @@ public sealed partial record MemberOptions
     public ulong SnapshotCount { get; init; } = 10_000;
 
     /// <summary>
-    /// Bytes of applied entries after which a snapshot is taken, however few they are. A restart loads them all, so the default
-    /// is an eighth of the heap, and at most a quarter of what the data leaves free, or two files of the log.
+    /// A snapshot is taken after this many bytes of applied entries, however few entries that is. A restart loads all entries
+    /// after the last snapshot into memory. So the default is the least of an eighth of the heap, a quarter of the memory that
+    /// the data leaves free, and the size of two log files.
     /// </summary>
     public long SnapshotBytes
     {
@@ -130,7 +137,10 @@ public sealed partial record MemberOptions
     /// <summary>Returns the limit of the heap in bytes; null for that of the process.</summary>
     internal Func<long>? HeapLimit { get; init; }
 
-    /// <summary>Each start of a member makes its own plan from the two settings above.</summary>
+    /// <summary>
+    /// The division of the heap among the member's parts. Each start computes it anew from <see cref="MemoryBytes"/> and
+    /// <see cref="HeapLimit"/>.
+    /// </summary>
     internal HeapPlan Heap { get; init; } = s_noPlan;
 
     /// <summary>The storage quota in bytes; 0 for etcd's default of 2 GiB, a negative number for no quota.</summary>
@@ -179,8 +189,8 @@ public sealed partial record MemberOptions
     public TimeSpan DowngradeCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The key index is stored again when a start would have to read more than this many bytes of rows, but at most once per
-    /// <see cref="StoredIndexInterval"/>, unless it would be several times as many.
+    /// The key index is stored again when a start would have to read more than this many bytes of rows to bring it up to date.
+    /// That happens at most once per <see cref="StoredIndexInterval"/>, unless several times as many bytes have accumulated.
     /// </summary>
     public long StoredIndexBytes { get; init; } = 64L * 1024 * 1024;
 
@@ -258,8 +268,8 @@ public sealed partial record MemberOptions
     internal TimeSpan DivergenceInterval { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// Two comparisons of hashes are at least one interval apart for each this many bytes of the database, also before the
-    /// time of one was measured.
+    /// Limits how often hashes are compared, because computing one reads the whole database. The time between two comparisons is
+    /// at least one <see cref="DivergenceInterval"/> for every this many bytes of the database.
     /// </summary>
     internal long DivergenceHashBytes { get; init; } = 25_000_000;
 

@@ -2,10 +2,15 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Replication.Context;
 
-/// <summary>Tells the log, the metrics, the audit log and status what this leader has changed. Thread-safe.</summary>
+/// <summary>
+/// Records the changes that this member has made by itself as the leader, such as replacing a dead voter. It reports them to the
+/// log, the metrics and the audit log, and keeps the latest ones for the status output. It is thread-safe.
+/// </summary>
 internal sealed class AutomaticChanges(MemberContext local)
 {
-    /// <summary>The steps of one replacement. They have to fit into an HTTP header.</summary>
+    /// <summary>
+    /// How many changes are kept: enough for the steps of one replacement, and few enough to fit into an HTTP header.
+    /// </summary>
     private const int MaxRecent = 3;
     private const int MaxLength = 160;
 
@@ -13,7 +18,7 @@ internal sealed class AutomaticChanges(MemberContext local)
 
     private readonly Queue<(long Timestamp, string Text)> _recent = [];
 
-    /// <summary>Gets the arguments of <see cref="Record"/>.</summary>
+    /// <summary>A callback that receives the method and the text of each change that is passed to <see cref="Record"/>.</summary>
     public Action<string, string>? Recorded { get; set; }
 
     public IEnumerable<AutomaticChange> Recent

@@ -15,7 +15,10 @@ internal sealed class Findings(MemberLog log)
     /// <summary>The state of the cluster secret, from which the verdict finds the progress of a rotation.</summary>
     public SecretReport? Secret { get; set; }
 
-    /// <summary>The remaining time of the last <see cref="ConcernKind.ReplacementPending"/>; null if it is held up.</summary>
+    /// <summary>
+    /// The time until the replacement that the last <see cref="ConcernKind.ReplacementPending"/> finding announces; null if
+    /// something prevents that replacement.
+    /// </summary>
     public TimeSpan? ReplacementDue { get; set; }
 
     public IReadOnlyList<Concern> All
@@ -31,8 +34,14 @@ internal sealed class Findings(MemberLog log)
 
     /// <summary>Replaces the findings of one check, and logs those that are new.</summary>
     /// <param name="found">Each text gives the cause and then the remedy, without a final period.</param>
-    /// <param name="holds">Hides a finding that has become outdated before the next run of the check.</param>
-    /// <param name="logsEachText">Whether another text about the same member is a new finding.</param>
+    /// <param name="holds">
+    /// Returns whether a finding still applies. It is asked whenever the findings are read, so that an outdated one disappears
+    /// before the check runs again. Null keeps them all.
+    /// </param>
+    /// <param name="logsEachText">
+    /// Whether a finding is logged again when its text changes. If false, a finding about a particular member is logged only when
+    /// it first appears.
+    /// </param>
     public void Report(string check, IEnumerable<Concern> found, Func<Concern, bool>? holds = null, bool logsEachText = false)
     {
         Concern[] current = [.. found];
@@ -43,7 +52,8 @@ internal sealed class Findings(MemberLog log)
             (_byCheck[check], _conditions[check]) = (current, holds);
         }
 
-        // The error in a finding about one member can change with each attempt.
+        // By default, do not log a changed text about the same member, because it may quote an error that differs with each
+        // attempt.
         foreach (Concern concern in current.Except(before)
             .Where(each => logsEachText || each.MemberId == 0 || !before.Any(known => known.MemberId == each.MemberId)))
         {

@@ -77,7 +77,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public ulong LeaderId => State.Leader;
 
     /// <summary>
-    /// Is cancelled when this member next learns of a leader, or takes over the leases. Read it before <see cref="LeaderId"/>.
+    /// A token that is cancelled when this member next learns of a leader, or begins to manage the leases as the leader. Read it
+    /// before <see cref="LeaderId"/>, so that a change between the two reads is not missed.
     /// </summary>
     public CancellationToken NextLeader => _nextLeader.Token;
 
@@ -96,11 +97,15 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;
 
-    /// <summary>Whether a peer has said that it runs etcd 3.4. In a new cluster, a member asks before it is ready.</summary>
+    /// <summary>
+    /// Whether a peer has reported that it runs etcd 3.4. In a new cluster, a member asks its peers before it serves clients, so
+    /// this is known before the cluster version is decided.
+    /// </summary>
     public bool HasSeenPeerOf34 { get; set; }
 
     /// <summary>
-    /// Callers must not continue on the threads of the loops. Without threads, they can only continue on the current one.
+    /// The options for tasks that a loop completes. Their continuations run asynchronously, so that they cannot block the loop.
+    /// In a member without threads, they have to run on the current thread.
     /// </summary>
     public TaskCreationOptions ContinuationOptions =>
         options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously : TaskCreationOptions.None;

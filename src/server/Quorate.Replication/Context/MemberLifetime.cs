@@ -49,7 +49,7 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
     /// <summary>Keeps the first error.</summary>
     public void RecordFailure(Exception error) => Failure ??= error;
 
-    /// <summary>Ends the member because of an error. It needs no memory.</summary>
+    /// <summary>Ends the member because of an error. It can be called when the process has run out of memory.</summary>
     public void Fail(string what, Exception error)
     {
         RecordFailure(error);
@@ -59,7 +59,8 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
         }
         else
         {
-            // The start may be repeated under the same supervisor.
+            // The member is still starting. End it without failing the supervisor, because the start may be repeated under the
+            // same one.
             EndAfterFailure(what, error);
         }
     }
@@ -86,7 +87,10 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
         _stopped.TrySetResult("crashed");
     }
 
-    /// <summary>Fails a call that was just queued, because the loop may have ended before it saw the call.</summary>
+    /// <summary>
+    /// Fails a call that was just queued if the member is ending. The loop may already have failed all the calls that it knew of,
+    /// and this one would then wait for ever.
+    /// </summary>
     public void FailIfEnded(PendingCall pending)
     {
         if (IsEnding && pending.TryFinish(null, EtcdErrors.ServerStopped))
@@ -115,7 +119,7 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
         }
         finally
         {
-            // The host must learn of the end even if closing fails.
+            // The code that runs this member must learn that it has ended, even if closing its files and connections fails.
             _stopped.TrySetResult(reason);
         }
     }

@@ -37,7 +37,10 @@ internal static class PeerQuestions
         };
     }
 
-    /// <summary>Returns the bytes that the disks of a quorum can take; the maximum if a quorum of others is not low.</summary>
+    /// <summary>
+    /// Asks the voters for their free disk space, and returns the number of bytes that still fit on each disk of the best quorum.
+    /// The result is <see cref="long.MaxValue"/> if a quorum of other voters is not low on space.
+    /// </summary>
     /// <param name="enough">Once a quorum has this much, the other voters are not waited for.</param>
     public static async Task<long> SpareOfQuorumAsync(this MemberContext local, long enough = long.MaxValue)
     {
@@ -56,7 +59,7 @@ internal static class PeerQuestions
         return spare.OrderDescending().Take(Majority.Of(voters.Length)).Last();
     }
 
-    /// <summary>Waits for the first of some questions to end, and removes it.</summary>
+    /// <summary>Waits until one of the tasks has completed, removes it from the list, and returns its result.</summary>
     public static async Task<T> TakeFirstAsync<T>(this List<Task<T>> asked)
     {
         Task<T> first = await Task.WhenAny(asked).ConfigureAwait(false);

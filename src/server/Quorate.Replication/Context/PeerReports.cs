@@ -10,32 +10,47 @@ namespace Quorate.Replication.Context;
 /// </summary>
 internal sealed class PeerReports
 {
-    /// <summary>The time that etcdctl gives a member for a linearizable read.</summary>
+    /// <summary>
+    /// How far a voter may lag before it counts as behind. It is the time that etcdctl gives a member for a linearizable read.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
     private volatile Dictionary<ulong, Entry> _entries = [];
     private volatile Tuple<ulong, long> _smallestVoter = new(0, long.MaxValue);
     private Progress? _latest;
 
-    /// <summary>A state of the cluster that every member should have reached by now.</summary>
+    /// <summary>
+    /// The leader and its applied index as they were at least <see cref="s_patience"/> ago. Every voter should have reached that
+    /// index by now.
+    /// </summary>
     private Progress? _due;
 
-    /// <summary>Whether there is a fault, whose end should be noticed soon.</summary>
+    /// <summary>
+    /// Whether any peer has a fault. The peers are then polled more often, so that the end of the fault is noticed soon.
+    /// </summary>
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
         || each.Response?.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
 
-    /// <summary>The other voter that can hold the least data, and how many bytes. A silent one keeps its last limit.</summary>
+    /// <summary>
+    /// The id of the other voter whose memory holds the least data, and that limit in bytes. For a voter that does not respond,
+    /// its last reported limit counts.
+    /// </summary>
     public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
-    /// <summary>Null for a peer that has not responded, or that runs Go etcd or an earlier release.</summary>
+    /// <summary>
+    /// Returns a peer's last report about itself; null if it has not responded, or runs Go etcd or an earlier release.
+    /// </summary>
     public ContactListResponse? ReportOf(ulong id) => ResponseOf(id)?.Report;
 
-    /// <summary>Also for a peer that no longer responds. Empty if it is unknown.</summary>
+    /// <summary>Returns the zone that a peer last reported, even if it no longer responds; empty if it is unknown.</summary>
     public string LastZoneOf(ulong id) => _entries.GetValueOrDefault(id)?.Zone ?? "";
 
     public RemoteCluster? ResponseOf(ulong id) => _entries.GetValueOrDefault(id)?.Response;
 
-    /// <summary>The condition of a member if this member's connections do not show it; otherwise null.</summary>
+    /// <summary>
+    /// Returns a member's condition if the reports show something that this member's own connections do not, for example that it
+    /// lags or knows no leader; otherwise null.
+    /// </summary>
     public MemberCondition? ConditionOf(ulong id) => _entries.GetValueOrDefault(id)?.Condition;
 
     public void Update(MemberContext local, PeerAnswer[] answers)
@@ -45,12 +60,12 @@ internal sealed class PeerReports
         var told = answers.Where(each => each.IsOurs).ToDictionary(each => each.Member.Id, each => each.Cluster!);
         if (_latest is null || time.GetElapsedTime(_latest.Timestamp) >= s_patience)
         {
-            // A Go leader does not report its index.
+            // A Go leader does not report its applied index. Then the highest index of any member stands in for it.
             ulong applied = AppliedBy(leader) ?? told.Keys.Append(local.Id).Max(id => AppliedBy(id) ?? 0);
             (_due, _latest) = (_latest, new Progress(time.GetTimestamp(), leader, applied));
         }
 
-        // An election delays all members.
+        // Judge members as behind or isolated only if the leader has stayed the same, because an election delays all of them.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
             member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id), DataLimitOf(member.Id),

@@ -3,12 +3,16 @@ using System.Collections.Concurrent;
 namespace Quorate.Replication.Context;
 
 /// <summary>
-/// Measures how long each peer has been silent while this member has had a quorum. Its own outages say nothing about others, so
-/// each of them starts all times again. The member loop ticks it, and any thread may read it.
+/// Measures how long each peer has been unreachable while this member was part of a working cluster. When this member has no
+/// leader or is suspended, it cannot tell whether its peers are at fault, so each such outage resets all measurements. The member
+/// loop calls <see cref="Tick"/>, and any thread may read the result.
 /// </summary>
 internal sealed class SilenceClock(MemberContext local)
 {
-    /// <summary>An election takes up to this many election timeouts, and is no outage.</summary>
+    /// <summary>
+    /// The member may lack a leader for this many election timeouts before that counts as an outage. An ordinary election can
+    /// take so long.
+    /// </summary>
     private const int GapElections = 2;
 
     private readonly ConcurrentDictionary<ulong, long> _silentSince = [];

@@ -25,10 +25,16 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     /// </summary>
     public static IReadOnlyList<string> Parts { get; } = [Disk, LogOutput, Progress];
 
-    /// <summary>Whether restarting this member would cure it. That is not so for a disk, other members or a long entry.</summary>
+    /// <summary>
+    /// Whether restarting this member would probably end the stall. It would not if the cause is a disk, other members, or an
+    /// entry that takes long to apply.
+    /// </summary>
     internal bool NeedsRestart { get; init; }
 
-    /// <summary>Calls never wait for the log. Its reader may also fail on all members at once.</summary>
+    /// <summary>
+    /// Whether the stall delays the calls of clients. A stalled log output does not, because calls never wait for it. It must not
+    /// count against the member's health, since a log collector may fail on all members at once.
+    /// </summary>
     internal bool HurtsClients => Part != LogOutput;
 
     internal string Symptom =>

@@ -15,7 +15,7 @@ public interface IPeerTransport
     /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>
     IEnumerable<string> Transfers => [];
 
-    /// <summary>The bytes of the current copy of a large database that a member has received.</summary>
+    /// <summary>How many bytes a member has received so far of the large database that is being copied to it.</summary>
     internal long CopiedBytes(ulong member) => 0;
 
     /// <summary>Starts to exchange messages with peers. Received ones go to the handler.</summary>
@@ -24,8 +24,9 @@ public interface IPeerTransport
     void Send(IReadOnlyList<Message> messages);
 
     /// <summary>
-    /// Whether a snapshot for a member should be taken now. For a large database, the first call begins to copy it ahead, and
-    /// this returns false until the member has nearly all of it. The member loop repeats the call while the snapshot is needed.
+    /// Whether a snapshot for a member should be taken now. If the database is large, the first call begins to copy it to the
+    /// member in advance, and the result is false until the member has nearly all of it. The member loop repeats the call for as
+    /// long as the snapshot is needed.
     /// </summary>
     bool PrepareSnapshot(ulong member) => true;
 
@@ -50,7 +51,10 @@ public interface IPeerTransport
     /// <summary>The time since the last message of a peer; null if none has arrived since this member started.</summary>
     internal TimeSpan? SinceLastContact(ulong id) => null;
 
-    /// <summary>Whether a peer has said that it appends a proposal with a term only while it leads that term.</summary>
+    /// <summary>
+    /// Whether a peer has announced that it appends a proposal which carries a term only while it leads that term, and never
+    /// forwards it. Only Quorate announces this, so false also means that the peer may run Go etcd.
+    /// </summary>
     internal bool HonoursProposalTerms(ulong id) => false;
 
     /// <summary>The URLs of a peer, also of one that is not known to be a member yet; null if they are unknown.</summary>

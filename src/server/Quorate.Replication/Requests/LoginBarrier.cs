@@ -3,8 +3,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>
-/// A client may present a token before this member has applied the login that created it. The index in a token is that of the
-/// entry before its login (spec 03 §6.4), so a member that has applied this index may still not know it.
+/// Handles auth tokens that are newer than this member's state. A client may log in at one member, and present its token to
+/// another that has not applied the login yet. The index in a token is that of the entry before the login (spec 03 §6.4), so even
+/// a member that has applied this index may not know the token.
 /// </summary>
 internal static class LoginBarrier
 {

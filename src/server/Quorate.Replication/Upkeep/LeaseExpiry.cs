@@ -6,6 +6,13 @@ using Quorate.Replication.Requests;
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>On the leader, revokes expired leases.</summary>
+/// <remarks>
+/// A lease is revoked only by the leader that saw it expire, and only in that same term. Within the term, an expired lease cannot
+/// be renewed, so the decision stays true. In a later term it does not: every new leader starts the TTLs anew, and may
+/// acknowledge renewals. A revocation that was forwarded to that leader would delete the keys of a holder whose lease is valid. A
+/// revocation that is already in the log does no such harm, because the next leader applies or overwrites it before it renews any
+/// lease.
+/// </remarks>
 internal sealed class LeaseExpiry(MemberContext local, ReplicatedState stores, Proposer proposer, ReadBarrier reads)
 {
     private const int ExpiriesAtOnce = 500;

@@ -9,9 +9,9 @@ using static Quorate.Protocol.AlarmRequest.Types;
 namespace Quorate.Replication.Upkeep.Alarms;
 
 /// <summary>
-/// Warns while the data nears the memory limit of a voter, and keeps a NOSPACE alarm raised from the moment it reaches it. The
-/// alarm also stops the writes that wait in queues, and those that arrive at etcd or an earlier release. Until then, tokens
-/// and clients give way to the data.
+/// Warns while the data approaches the memory limit of any voter, and raises a NOSPACE alarm when it reaches that limit. Unlike a
+/// local refusal, the alarm also stops writes that are already queued, and writes that arrive at members running etcd or an
+/// earlier release. As the data grows, this class also reduces the memory that auth tokens and client connections may use.
 /// </summary>
 /// <remarks>
 /// Each voter compares its own data with the limits of all voters, so one that lags or is down is protected too. If an alarm is
@@ -89,7 +89,10 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
             $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {MemoryQuota.Remedy}")]);
     }
 
-    /// <summary>This member's data may be outdated or packed more tightly, so it asks the others.</summary>
+    /// <summary>
+    /// Disarms the alarm unless a voter reports that its memory is still nearly full. This member cannot decide that alone,
+    /// because its data may be outdated, or may take less memory than the same data does on another member.
+    /// </summary>
     private async Task EndIfAllHaveRoomAsync()
     {
         try

@@ -28,7 +28,11 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
 
     private bool IsRaised => _alarms.All.Any(alarm => alarm.MemberID == local.Id && alarm.Alarm == AlarmType.Nospace);
 
-    /// <summary>A member that waits for free space may never apply its own alarm, which would stop the others for good.</summary>
+    /// <summary>
+    /// Whether an alarm that this member has raised by itself may be in force, so that it has to disarm it. While the member
+    /// waits for disk space it applies no entries, and may not see its own alarm. An unconfirmed proposal therefore counts too;
+    /// otherwise that alarm could block the writes of the other members for ever.
+    /// </summary>
     private bool MayHaveOwnAlarm =>
         local.Disk.Wait.Reason is null ? _alarms.IsAutomatic && IsRaised && local.IsReady : _alarms.IsAutomatic || _isUnconfirmed;
 
@@ -50,7 +54,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     /// <summary>Called on the member loop at every tick.</summary>
     public void Tick()
     {
-        // The reserve may not outlast a question to a peer that hangs.
+        // Decide first on the peers' last answers. Asking them again may take long if one hangs, and the reserved disk space
+        // could run out meanwhile.
         RaiseIfDiskIsFull();
         CheckDisk();
         if (!MayHaveOwnAlarm || !(local.Disk.HasSpace || _othersHaveSpace)
@@ -89,7 +94,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
             local.Log.Warn(reason, ("quota-size-bytes", local.QuotaBytes), ("quota-size", ByteSize.Format(local.QuotaBytes)),
                 ("error", EtcdErrors.NoSpace.Message));
 
-            // The alarm may come back in a snapshot, which does not say who raised it.
+            // Record now that the alarm is automatic. This member may receive it as part of a snapshot instead of applying its
+            // entry, and a snapshot does not say who raised it.
             applier.Call(() => _alarms.SetAutomatic(_alarms.IsAutomatic || !IsRaised));
             local.Supervisor.Observe("space-alarm", ProposeAsync(AlarmAction.Activate));
         }

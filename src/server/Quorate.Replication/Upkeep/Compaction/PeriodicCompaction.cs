@@ -15,7 +15,9 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
 
     private static readonly TimeSpan s_longest = TimeSpan.FromHours(1);
 
-    /// <summary>The time for an election before the first tick after a restart.</summary>
+    /// <summary>
+    /// The least wait before the first tick after a restart. It leaves time for an election, because only a leader compacts.
+    /// </summary>
     private static readonly TimeSpan s_leastWait = TimeSpan.FromSeconds(5);
 
     private readonly Queue<long> _samples = new();
@@ -26,7 +28,10 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
     /// <summary>The time between two samples.</summary>
     public TimeSpan Interval => _base / SamplesPerInterval;
 
-    /// <summary>Keeps the interval, the time of the last sample and the samples across restarts.</summary>
+    /// <summary>
+    /// The file that stores the interval, the time of the last sample and the samples, so that a restart does not begin the
+    /// period anew; null if they are not stored.
+    /// </summary>
     internal NumberFile? File { get; init; }
 
     private int MaxSamples => (int)(period / Interval) + 1;
@@ -81,8 +86,9 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
     }
 
     /// <summary>
-    /// Loads the stored samples or takes the first one, and returns the time until the next. A restart counts as one interval at
-    /// most, so a wrong clock cannot cost more history than that.
+    /// Loads the stored samples, or takes the first one, and returns the time until the next sample. However long the member
+    /// seems to have been down, that counts as one interval at most. So a wrong system clock can shorten the retained history by
+    /// no more than one interval.
     /// </summary>
     private TimeSpan Resume()
     {
@@ -105,7 +111,8 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
             _samples.Dequeue();
         }
 
-        // A period of seconds passes between any two restarts, and is not worth the writes.
+        // Store the samples only for longer periods. If the period is just seconds, beginning it anew after a restart delays
+        // little, and is not worth a write for each sample.
         if (Interval >= s_leastWait)
         {
             File?.Write([Interval.Ticks, time.GetUtcNow().Ticks, .. _samples]);

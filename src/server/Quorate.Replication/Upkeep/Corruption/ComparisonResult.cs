@@ -8,14 +8,18 @@ namespace Quorate.Replication.Upkeep.Corruption;
 /// <param name="Lead">
 /// By how many revisions the peer is at least ahead of this member at the same point of the log; negative if it is behind.
 /// </param>
-/// <param name="IsQuiet">Whether no write arrived meanwhile, so that <paramref name="Lead"/> is no mere bound.</param>
+/// <param name="IsQuiet">
+/// Whether this member applied no write during the comparison. If so, <paramref name="Lead"/> is the exact difference, and not
+/// only a bound.
+/// </param>
 internal sealed record ComparisonResult(PeerAnswer Peer, KeyHash Answer, long Lead, bool IsQuiet)
 {
     public long Revision => Answer.Revision;
 
     /// <summary>
-    /// Whether both members have stored the same hash at a compaction; null unless this is the first look at that one. A mismatch
-    /// is only a reason to compute hashes, because versions of etcd do not always store the same.
+    /// Whether both members have stored the same hash at a compaction; null if there is no such hash, or if it was compared in an
+    /// earlier round. A mismatch is only a reason to compute fresh hashes, because versions of etcd do not always store the same
+    /// hash for the same keys.
     /// </summary>
     public bool? StoredHashAgrees { get; init; }
 

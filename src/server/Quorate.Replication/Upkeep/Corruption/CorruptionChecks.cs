@@ -34,7 +34,8 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         }
         catch (EtcdException error)
         {
-            // The member has moved so far on, as by a snapshot, that the state was not worth keeping.
+            // The store gave up the state that was being hashed, because the member has moved far beyond it, for example by
+            // installing a snapshot.
             Log(LogLevel.Warn, "skipped initial corruption check", ("error", error.Message));
             return;
         }

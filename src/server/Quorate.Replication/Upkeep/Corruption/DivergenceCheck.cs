@@ -10,8 +10,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep.Corruption;
 
 /// <summary>
-/// While the cluster has Go members, compares this member's keys with theirs at intervals. A round asks one Go member. If that
-/// one seems to differ, quick rounds with all peers follow, and only what three rounds have shown counts.
+/// Compares this member's keys with those of the members that run Go etcd, at intervals, as long as there are any. An ordinary
+/// round asks one of them. If that member seems to differ, rounds with all peers follow at shorter intervals. A difference is
+/// acted on only when three rounds have shown it.
 /// </summary>
 internal sealed class DivergenceCheck(MemberContext local, ReplicatedState stores, ReadBarrier reads)
 {
@@ -22,9 +23,9 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     private const double MaxIntervalSeconds = 24 * 60 * 60;
 
     /// <summary>
-    /// Hashes are one interval apart for each such time that the last one took, so they take 0.4 % of the time with the default
-    /// interval. A hash pauses a Go member's writes for about 0.15 s per 100 MB, which gives one hash every 40 s at 100 MB, and
-    /// one every 13 minutes at 2 GB.
+    /// Limits the time that peers spend on hashing. For every 40 ms that the last hash took, one interval passes before the next.
+    /// With the default interval, that is 0.4 % of the time. A hash pauses a Go member's writes for about 0.15 s per 100 MB,
+    /// which gives one hash every 40 s at 100 MB, and one every 13 minutes at 2 GB.
     /// </summary>
     private static readonly TimeSpan s_hashTimePerInterval = TimeSpan.FromMilliseconds(40);
 
@@ -43,7 +44,10 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     /// <summary>Completes when the check no longer reads the store, after the member has begun to end.</summary>
     public Task Ended { get; private set; } = Task.CompletedTask;
 
-    /// <summary>Takes over the result of an earlier run. It must be called before the member serves anybody.</summary>
+    /// <summary>
+    /// Keeps the member from serving clients if a divergence was recorded before this start. It must be called before the member
+    /// serves any.
+    /// </summary>
     public void Recall() => _response.Recall();
 
     public void Start() => Ended = local.Options.DivergenceMode == DivergenceMode.Off ? Ended
@@ -72,7 +76,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
 
     private async Task CheckAsync()
     {
-        // Raft's streams check the ids of both ends, so a connected peer is the member that its URL is listed for.
+        // Ask only connected peers. Raft's streams check the member ids of both ends, so a connection shows that the server at a
+        // peer's URL really is that peer.
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted.Where(each => local.IsConnected(each.Id)),
             local.Ending).ConfigureAwait(false);
         PeerAnswer[] peers = [.. answers.Where(peer => peer.IsSound).OrderByDescending(peer => peer.RunsGo)];
@@ -95,7 +100,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         _lastHash = isHashDue ? _time.GetTimestamp() : _lastHash;
         if (!isQuick && _suspicions.Count == 0)
         {
-            // A leader that hashes also delays the leases of all members.
+            // Do not ask the leader for a hash if another Go member can be asked. A Go member applies no writes while it hashes,
+            // and on the leader that also delays the lease requests of all members.
             ulong spared = isHashDue && go.Length > 1 ? local.LeaderId : 0;
             go = [.. go.Where(peer => peer.Member.Id != spared)];
             ref int turn = ref isHashDue ? ref _hashTurn : ref _revisionTurn;
@@ -106,7 +112,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         List<ComparisonResult> findings =
             await _comparison.CompareAsync(peers, hashes: isQuick || isHashDue).ConfigureAwait(false);
 
-        // Stored hashes cost nothing. Where compactions are more frequent than hashes are due, they spare the peers all scans.
+        // A comparison of the hashes that were stored at a compaction costs nothing, and postpones the next computed hash. So if
+        // compactions are frequent enough, the peers never have to scan their databases.
         bool hasStored = findings.Exists(each => each.StoredHashAgrees is not null);
         _lastHash = hasStored && _suspicions.Count == 0 ? _time.GetTimestamp() : _lastHash;
         _quickRoundsLeft = !isQuick && (isHashDue || hasStored) ? MaxQuickRounds : _quickRoundsLeft;
@@ -123,7 +130,10 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
     }
 
-    /// <summary>Counts a finding for or against its peer. An inconclusive one changes nothing.</summary>
+    /// <summary>
+    /// Updates the suspicion against a peer: a difference strengthens it, and agreement clears it. An inconclusive comparison
+    /// changes nothing.
+    /// </summary>
     private void Count(ComparisonResult finding)
     {
         ulong id = finding.Peer.Member.Id;
@@ -171,10 +181,16 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
     }
 
-    /// <summary>Voters that are down count too, so the members that stop are never a majority.</summary>
+    /// <summary>
+    /// Whether these members are a majority of all voters, including those that are down. A member stops serving only if such a
+    /// majority agrees against it, so the members that stop can never be a majority themselves.
+    /// </summary>
     private bool IsMajority(IEnumerable<ulong> ids) => local.Cluster.Voters.HasMajority(voter => ids.Contains(voter.Id));
 
     /// <param name="Rounds">The rounds in which a peer has differed since it last agreed.</param>
-    /// <param name="IsOfHashes">Whether its hash has differed. Equal revisions do not refute that.</param>
+    /// <param name="IsOfHashes">
+    /// Whether the peer's hash has differed, and not only its revision. Equal revisions in a later round then do not clear the
+    /// suspicion.
+    /// </param>
     private sealed record Suspicion(int Rounds, bool IsOfHashes);
 }

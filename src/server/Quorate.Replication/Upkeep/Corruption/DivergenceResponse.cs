@@ -27,7 +27,7 @@ internal sealed class DivergenceResponse(MemberContext local)
         }
     }
 
-    /// <param name="beginning">Words such as "at revision 7".</param>
+    /// <param name="beginning">Says where the difference began, in words such as "at revision 7".</param>
     public async Task StopServingAsync(IEnumerable<ClusterMember> majority, string beginning)
     {
         Announce($"the keys of {_options.Name} differ from those of a majority "

@@ -12,10 +12,16 @@ namespace Quorate.Replication.Upkeep.Corruption;
 /// </summary>
 internal sealed class KeyComparison(MemberContext local, ReplicatedState stores, ReadBarrier reads)
 {
-    /// <summary>After a compaction at revision 0, Go members give this for their current hash (spec 03 §4.5).</summary>
+    /// <summary>
+    /// The constant that Go members return instead of their current hash after a compaction at revision 0 (spec 03 §4.5). It says
+    /// nothing about their keys.
+    /// </summary>
     private const uint HashOfNothing = 1084519789;
 
-    /// <summary>How often a revision that costs nothing is read, in search of a moment without writes.</summary>
+    /// <summary>
+    /// How often a peer's revision is read in one round, at most, in order to catch a moment without writes. These reads make the
+    /// peer compute no hash.
+    /// </summary>
     private const int Samples = 5;
 
     private static readonly TimeSpan s_searchLimit = TimeSpan.FromSeconds(5);
@@ -23,7 +29,10 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     private readonly Keyspace _keyspace = stores.Keyspace;
     private readonly TimeProvider _time = local.Options.Time;
 
-    /// <summary>For each peer, the compaction whose hash it has not stored. Asking again would fill its log.</summary>
+    /// <summary>
+    /// For each peer, the revision of a compaction for which it has no stored hash. It is not asked for that hash again, because
+    /// each failed request adds a line to its log.
+    /// </summary>
     private readonly Dictionary<ulong, long> _notStored = [];
 
     /// <summary>For each peer, the last compaction whose stored hashes were compared.</summary>
@@ -33,13 +42,16 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// <summary>The longest time that a peer has needed for a hash, in the last round with hashes and the one before.</summary>
     private (TimeSpan? Last, TimeSpan? Before) _took;
 
-    /// <summary>The shorter of the two, so that one late response does not suspend the comparisons.</summary>
+    /// <summary>
+    /// How long peers take to compute a hash. It is the shorter time of the last two rounds, so that a single late response does
+    /// not postpone the comparisons for long.
+    /// </summary>
     public TimeSpan HashTime => (_took.Before < _took.Last ? _took.Before : _took.Last) ?? TimeSpan.Zero;
 
     /// <summary>Compares this member with peers. Those that do not answer are left out.</summary>
     /// <param name="hashes">
-    /// Whether each peer scans its database, once. The first hashes at its current revision, and the others at the same one if
-    /// they have it, which shows whether they agree with each other.
+    /// Whether each peer is asked to compute a hash, for which it scans its database. The first peer hashes at its current
+    /// revision. The others hash at that same revision if they have it, which also shows whether the peers agree with each other.
     /// </param>
     public async Task<List<ComparisonResult>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
     {
@@ -109,8 +121,8 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     }
 
     /// <summary>
-    /// Requests the hash of the last compaction but one. A peer answers that from memory or refuses, but never scans for it (spec
-    /// 03 §4.5), and its answer has its current revision.
+    /// Compares revisions without making the peer scan its database. It requests the hash of the second-to-last compaction, which
+    /// a peer either answers from memory or refuses (spec 03 §4.5). The answer also contains the peer's current revision.
     /// </summary>
     private async Task<ComparisonResult?> CompareRevisionFreelyAsync(PeerAnswer peer)
     {
@@ -142,9 +154,11 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     }
 
     /// <summary>
-    /// Reads a peer's revision between two points of the log. After a linearizable read, the peer has applied at least what this
-    /// member had applied before; and after one of its own, this member has applied at least what the peer had. 3.4 has no route
-    /// for such a read, so being behind proves nothing there.
+    /// Compares a peer's revision with this member's while writes continue. First the peer makes a linearizable read, so it has
+    /// applied at least what this member had applied before. Then it reports its revision. Then this member makes a linearizable
+    /// read, so it has applied at least what the peer had. The peer's revision must therefore lie between this member's revisions
+    /// before and after; otherwise they have diverged. etcd 3.4 has no peer route for the first read, so a revision that is too
+    /// low proves nothing there.
     /// </summary>
     private async Task<ComparisonResult?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
     {
@@ -161,7 +175,8 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         await reads.WaitAsync(local.Ending).ConfigureAwait(false);
         if (theirs == hashRevision && theirs <= _keyspace.CompactedRevision)
         {
-            // A stored hash may come with its own revision instead of the current one.
+            // The answer for a stored hash may carry the revision of that hash instead of the peer's current revision, and then
+            // cannot be compared.
             return null;
         }
 
@@ -171,12 +186,15 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         return new ComparisonResult(peer, answer, lead, IsQuiet: before == after);
     }
 
-    /// <summary>Returns this member's hash; null if members with the same keys could have different ones.</summary>
+    /// <summary>
+    /// Returns this member's hash at a revision. Returns null if it cannot be computed, or if members with the same keys could
+    /// have different hashes at that revision.
+    /// </summary>
     private async Task<KeyHash?> HashAsync(long revision)
     {
         try
         {
-            // The second look notices a compaction that has come between.
+            // Check again after hashing, because a compaction in the meantime may have made the hash unfit for comparison.
             return _keyspace.HasPortableHash(revision)
                 && await _keyspace.HashKvAsync(revision, _time, local.Ending).ConfigureAwait(false) is var hash
                 && _keyspace.HasPortableHash(revision) ? hash : null;

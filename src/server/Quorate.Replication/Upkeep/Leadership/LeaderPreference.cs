@@ -5,8 +5,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Upkeep.Leadership;
 
 /// <summary>
-/// Finds the voters with a higher --leader-priority that have been healthy and current for a minute. That time doubles with each
-/// handover within an hour of the last, so a member that keeps losing the leadership does not keep getting it.
+/// Finds the voters to which this leader should hand over: those that have a higher --leader-priority, and have been healthy and
+/// up to date for a minute. That period doubles with each handover that follows the previous one within an hour, so a member that
+/// keeps losing the leadership does not keep getting it back.
 /// </summary>
 internal sealed class LeaderPreference(MemberContext local)
 {
@@ -54,11 +55,17 @@ internal sealed class LeaderPreference(MemberContext local)
             $"handed the leadership to {name}, because its --leader-priority is above {local.Options.LeaderPriority}");
     }
 
-    /// <summary>Any handover prefers a high priority, and then a short election timeout.</summary>
+    /// <summary>
+    /// Ranks a voter as a successor, whatever the reason for the handover. A higher --leader-priority comes first, and then a
+    /// shorter election timeout.
+    /// </summary>
     private (long, long) RankOf(ulong voter) => local.PeerReports.ReportOf(voter) is { ElectionTimeoutMs: > 0 } report
         ? (report.LeaderPriority, -report.ElectionTimeoutMs) : (0, -(long)local.Options.ElectionTimeout.TotalMilliseconds);
 
-    /// <summary>A sick disk outranks a priority. So does a broken link, because a leader needs them all.</summary>
+    /// <summary>
+    /// Whether a voter has a higher priority than this leader and is fit to lead. It is not fit if it reports a fault or a slow
+    /// or nearly full disk, or if it cannot reach a member that this leader reaches.
+    /// </summary>
     private bool Outranks(ulong voter) => local.PeerReports.ConditionOf(voter) is null
         && local.PeerReports.ReportOf(voter) is
         { HasDiverged: false, IsDiskLow: false, IsCommitStalled: false, IsApplyStalled: false, IsStarting: false } report

@@ -5,9 +5,10 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Upkeep.Leadership;
 
 /// <summary>
-/// Makes a leader hand over when it has diverged, delivers or applies no entries, or has a full disk. It still sends
-/// heartbeats, so the others would never replace it. The successor must prove that it does better: if all members are stuck,
-/// nothing happens. A healthy leader hands over in the same way to a voter with a higher priority.
+/// Makes a leader transfer its leadership if its keys have diverged, its entries do not reach the followers, it applies no
+/// entries, or its disk is full. Such a leader still sends heartbeats, so the others would never replace it. A successor must
+/// first show that it does not have the same problem, so nothing happens if all members are stuck. A healthy leader uses the same
+/// procedure to hand over to a voter with a higher priority.
 /// </summary>
 internal sealed class LeaderWatchdog(MemberContext local)
 {

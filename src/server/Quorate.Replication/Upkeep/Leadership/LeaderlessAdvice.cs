@@ -34,8 +34,9 @@ internal sealed class LeaderlessAdvice(MemberContext local)
     }
 
     /// <summary>
-    /// An ordinary election takes up to two election timeouts, and needs no explanation. A member with --join first finds out
-    /// whether its cluster lives on elsewhere, because the advice to recover would then split it.
+    /// Whether the member has lacked a leader for long enough to log advice. An ordinary election takes up to two election
+    /// timeouts, and needs no explanation. A member with --join waits longer, so that it can first find out whether its cluster
+    /// still runs on other hosts. If it does, following the advice to recover would create a second cluster.
     /// </summary>
     public bool IsDue()
     {
@@ -57,8 +58,9 @@ internal sealed class LeaderlessAdvice(MemberContext local)
         ClusterMember[] others = [.. voters.Where(each => each.Id != local.Id)];
         if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
         {
-            // Start scripts wait for one of several texts (spec 06 §13). All others make them delete the data directory, which
-            // may hold the only copy of this lineage.
+            // The wording matters. Some start scripts search the log for one of several texts of etcd (spec 06 §13), and this
+            // line begins with one of them. The other texts would make those scripts delete the data directory, which may hold
+            // the only copy of this lineage.
             _log.Warn("established TCP streaming connection with remote peer, but it refuses this member's history",
                 _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
         }

@@ -16,6 +16,13 @@ namespace Quorate.Replication.Upkeep.Polling;
 /// that could be in this state holds back the messages of a peer until that peer has said that it has never seen it run.
 /// Thread-safe.
 /// </summary>
+/// <remarks>
+/// Such a member must not vote or acknowledge anything. It could vote a second time in a term, or help to elect a leader that
+/// lacks a write for which it was part of the majority. The evidence against it is the entry with which each member publishes its
+/// name. A newcomer proposes nothing, so if a peer has such an entry for this id, an earlier process made it, and this member
+/// stops. The check cannot detect an earlier process that never published itself, nor help if the peers that it reaches lack that
+/// entry.
+/// </remarks>
 internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, Applier applier)
 {
     private const int MaxHeld = 64;
@@ -31,25 +38,33 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     /// <summary>The peers that are being asked, with their messages.</summary>
     private readonly Dictionary<ulong, List<Message>> _held = [];
 
-    /// <summary>When each peer last said that it has never seen this member run. It may learn better, so that expires.</summary>
+    /// <summary>
+    /// When each peer last said that it has never seen this member run. The answer is valid for only one election timeout,
+    /// because the peer may receive entries that show otherwise.
+    /// </summary>
     private readonly Dictionary<ulong, long> _cleared = [];
 
     private long _lastLogged = local.Options.Time.GetTimestamp();
 
     /// <summary>
-    /// Whether this member has never followed a leader or led. The first entries of a cluster have term 1, those of leaders
-    /// higher terms. A newcomer does not publish itself, so a peer that has seen it do that has seen a former holder of its id.
+    /// Whether this member has never followed a leader or been one. The initial entries of a cluster have term 1, and those of
+    /// elected leaders have higher terms, so the terms in its log show that. A newcomer does not publish its name. So if a peer
+    /// has seen this id published, an earlier process has used the id.
     /// </summary>
     public bool IsNewcomer => _startedWithoutLeader && local.State.AppliedTerm <= 1;
 
     /// <summary>
-    /// Whether this member has founded its cluster alone, and never had a peer. It needed nobody to start, so it can find out
-    /// only later that an older cluster with the same id counts on it. After a restart, its view may be old until it is ready.
+    /// Whether this member has founded its cluster alone, and has never had a peer. It needed no other member to start, so it can
+    /// find out only later that it has lost its data, and that an older cluster with the same id still lists it. After a restart,
+    /// this is decided only once the member is ready, because its membership may be outdated until then.
     /// </summary>
     private bool IsSoleFounder => _foundedAlone && local.Cluster is { Members.Count: 1, Removed.Count: 0 }
         && (local.IsReady || _startedWithoutLeader) && local.Lineage is { Origin: LineageOrigin.Founded };
 
-    /// <summary>Returns false if a message may reach the core now. Otherwise it gets there later, or is dropped.</summary>
+    /// <summary>
+    /// Holds back a message until its sender has confirmed that it has never seen this member run. Returns false if the message
+    /// may be given to the core at once. A held message is queued after the confirmation, and dropped if there is none.
+    /// </summary>
     public bool TryHold(Message message)
     {
         if (!(IsNewcomer || IsSoleFounder))
@@ -78,8 +93,8 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     }
 
     /// <summary>
-    /// Stops a member that has bootstrapped beside a restored peer, which was silent at that time. That loses nothing as long as
-    /// no key was written.
+    /// Stops this member if it has bootstrapped an empty cluster while a peer with restored data was unreachable. It does so only
+    /// as long as no key has been written, so stopping loses nothing.
     /// </summary>
     public void YieldToRestore(PeerAnswer[] answers)
     {
@@ -92,8 +107,9 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     }
 
     /// <summary>
-    /// Whether a message shows that its sender has no more of the log than a newcomer, so that there is nothing to ask. Thus
-    /// members can found a cluster even if only one of them can open a connection to the other.
+    /// Whether a message shows that its sender has no entry from an elected leader either. Such a peer cannot have seen this
+    /// member run, so it need not be asked. This lets two members found a cluster even if only one of them can open a connection
+    /// to the other.
     /// </summary>
     private static bool IsFromNewcomer(Message message) => message.Type switch
     {
@@ -102,12 +118,18 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
         _ => false,
     };
 
-    /// <summary>If the transport does not tell where a sender is, another member of --initial-cluster answers for it.</summary>
+    /// <summary>
+    /// Returns the URLs at which to ask about the sender of a message. If neither the membership nor the transport knows the
+    /// sender, the other members of --initial-cluster are asked in its place.
+    /// </summary>
     private IReadOnlyList<string> UrlsOf(ulong peer) =>
         local.Cluster.Members.GetValueOrDefault(peer)?.PeerUrls ?? local.Transport.UrlsOf(peer)
         ?? [.. local.Options.InitialCluster.Where(each => each.Name != local.Options.Name).SelectMany(each => each.PeerUrls)];
 
-    /// <summary>Asks a peer, unless that is under way. Returns false if it has answered a moment ago.</summary>
+    /// <summary>
+    /// Holds the message, and asks the peer whether it has seen this member run, unless such a request is in flight. Returns
+    /// false without doing either if the peer has recently said that it has not.
+    /// </summary>
     private bool Ask(ulong peer, IReadOnlyList<string> urls, Message? message)
     {
         bool isFirst;
@@ -190,8 +212,9 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     }
 
     /// <summary>
-    /// Stops a sole founder that an older cluster counts on. The founding may have been intended, and the caller a forgotten
-    /// member. So a founder that has been written to stops only if that cluster has a quorum without it.
+    /// Stops this member if it has founded a cluster alone although an older cluster still lists it as a member that has run. The
+    /// new cluster may be intended, and the peer that called may be a forgotten member of the old one. So once a key has been
+    /// written here, this member stops only if the older cluster has a quorum without it.
     /// </summary>
     private async Task JudgeFoundingAsync(RemoteCluster answer, string url)
     {
@@ -204,7 +227,8 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
                 new BootstrapException(StartErrors.SecondCluster) { Advice = advice, IsSecondCluster = true });
         }
 
-        // The caller tries again many times a second.
+        // The peer calls many times a second. Pausing here keeps this request in flight, so that each of those calls does not
+        // cause a new one.
         await _time.PauseAsync(local.Options.ElectionTimeout, local.Ending).ConfigureAwait(false);
     }
 

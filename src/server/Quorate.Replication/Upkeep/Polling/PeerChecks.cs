@@ -10,11 +10,14 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep.Polling;
 
 /// <summary>
-/// The one task that polls the peers. It keeps their responses in <see cref="PeerReports"/>, and gives each round to the checks
-/// that need it. Among them are broken links and differing settings, which go unnoticed until the leader changes: followers do
-/// not need each other, and only the leader compacts.
+/// The one task that polls the peers. It stores their responses for the verdict, and passes each round of responses to the checks
+/// that need it. Two of these look for broken links and for differing settings, which would otherwise go unnoticed until the
+/// leader changes: followers do not talk to each other, and some settings, such as automatic compaction, take effect only on the
+/// leader.
 /// </summary>
-/// <param name="learn">Stores the lineage of the cluster, if the log has not brought it.</param>
+/// <param name="learn">
+/// Stores a lineage that this member has learned from its peers, because it could not derive one from its own log.
+/// </param>
 internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Action<Lineage> learn)
 {
     private const int TicksPerRound = 2;
@@ -75,7 +78,9 @@ internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Ac
             return;
         }
 
-        // A member that is down, or runs another program, may have a lineage in its directory.
+        // Take the most complete lineage that any member has, or the inherited one if none has any. Adopt it only if all members
+        // have answered and agree, because a member that is down or runs etcd may have another lineage in its directory.
+        // Otherwise adopt the leader's.
         Lineage common = answers.Select(each => each.Cluster?.Lineage).Append(local.Lineage).OfType<Lineage>()
             .MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
         bool allAgree = view.Members.Count - 1
@@ -87,7 +92,10 @@ internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Ac
         }
     }
 
-    /// <summary>Such a peer looks dead, but may have the only copy of the data that the operator wants.</summary>
+    /// <summary>
+    /// Reports peers at whose address a server of another cluster or lineage responds. Such a peer looks as if it were down, but
+    /// it may have the only copy of the data that the operator wants, so it must not simply be replaced.
+    /// </summary>
     private void ReportOtherClusters(PeerAnswer[] answers) => local.Findings.Report("lineages",
         answers.Where(each => each is { IsOurs: false, Cluster: not null }).Select(each => new Concern(ConcernKind.OtherCluster,
             each.Member.Id, $"The server at {string.Join(',', each.Member.PeerUrls)} has "
@@ -112,7 +120,10 @@ internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Ac
             concern => silent[concern.MemberId].IsConnected == local.IsConnected(concern.MemberId));
     }
 
-    /// <summary>All members use the same words, so the verdict shows each difference once.</summary>
+    /// <summary>
+    /// Reports flags whose values differ between the members. Every member produces exactly the same text for a difference, so
+    /// the verdict, which merges their findings, shows it only once.
+    /// </summary>
     private void ReportSettings(PeerAnswer[] answers)
     {
         SharedSettings own = local.Options.SharedSettings;

@@ -22,8 +22,9 @@ internal sealed class RemovalCheck(MemberContext local)
     private static readonly TimeSpan s_logInterval = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Members that are down for longer, for example for a repair, may never return, and the operator may be waiting for this
-    /// member to end. Ending loses nothing: if it is started again from its data directory, it waits and votes again.
+    /// The longest time for which a removed member waits until the remaining members know of its removal. Members that are down
+    /// for longer may never return, and the operator may be waiting for this process to exit. Exiting loses nothing: if the
+    /// member is started again from its data directory, it waits and votes again.
     /// </summary>
     private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
 
@@ -41,8 +42,8 @@ internal sealed class RemovalCheck(MemberContext local)
     public bool IsReplaced { get; private set; }
 
     /// <summary>
-    /// Whether this member has --voters, and has left its seat to a successor. Its data is needless then: a majority of the
-    /// remaining voters has applied the removal, and so has every entry that this member has helped to commit.
+    /// Whether this member has --voters and was replaced by a successor. Its data may then be deleted: a majority of the
+    /// remaining voters has applied the removal, and therefore has every entry that this member has helped to commit.
     /// </summary>
     public bool HasHandedOver { get; private set; }
 
@@ -52,7 +53,8 @@ internal sealed class RemovalCheck(MemberContext local)
     /// </summary>
     public async Task EndIfConfirmedAsync()
     {
-        // During a forced recovery, the former peers are connected until their removals are applied.
+        // Ignore reports while this member carries out a forced recovery. Its former peers stay connected until their removals
+        // are applied, and what they say about the old cluster no longer applies.
         bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
         if (local.Lifetime.IsRemoved || isRecovering || Interlocked.Exchange(ref _isChecking, 1) != 0)
         {
@@ -71,8 +73,9 @@ internal sealed class RemovalCheck(MemberContext local)
     }
 
     /// <summary>
-    /// Called when a file has failed the member. Tools delete the data directory right after they have removed a member, which
-    /// may not even know that yet. It then ends as a removed member does, not as a failed one.
+    /// Checks whether a member that has failed with a file error was removed from the cluster. Tools delete the data directory
+    /// right after they have removed a member, possibly before the member knows of its removal. It then exits as a removed member
+    /// does, and not as a failed one.
     /// </summary>
     public async Task CheckAfterFileErrorAsync()
     {
@@ -99,14 +102,16 @@ internal sealed class RemovalCheck(MemberContext local)
 
         try
         {
-            // Ask at once: the others may have been stopped by the time that the lingering ends.
+            // Begin to ask the remaining members at once, in parallel with the minimum wait. By the end of that wait, an operator
+            // may already have stopped them.
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
             if (_newest.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any()) is { } successor
                 && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
-                // The cluster still counts on this host, so the exit must not look like a success.
+                // The cluster lists a newer member at this member's peer URL, so this process was started from an outdated data
+                // directory. The cluster still needs this host, so exit with an error.
                 local.Lifetime.Fail("identity", StartErrors.Superseded(local.Id, successor, local.Options));
                 return;
             }
@@ -133,7 +138,7 @@ internal sealed class RemovalCheck(MemberContext local)
         }
         catch (Exception error)
         {
-            // It has stopped serving, and nothing else would end it.
+            // The member has already stopped serving clients, and nothing else would end it, so fail it.
             local.Lifetime.Fail("removal", error);
         }
     }
@@ -142,7 +147,8 @@ internal sealed class RemovalCheck(MemberContext local)
     {
         if (IsReplaced)
         {
-            // Only a forced recovery says so, and the operator may have given that up.
+            // Only a peer that was recovered by force claims that this member was removed. The operator may have abandoned that
+            // recovery, so the data must be kept.
             return "a peer was recovered by force without this member: keep the data-dir of this member "
                 + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again";
         }
@@ -159,7 +165,8 @@ internal sealed class RemovalCheck(MemberContext local)
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
         IsReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
 
-        // etcd's members do not say whether they have removed a member or never heard of it.
+        // A Quorate peer must say that it has removed this member. A member of etcd does not tell a removed id from an unknown
+        // one, so there it is enough that its list lacks this member.
         return IsReplaced
             || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker is null or MembershipStatus.Removed);
     }
@@ -167,7 +174,10 @@ internal sealed class RemovalCheck(MemberContext local)
     /// <summary>
     /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
     /// </summary>
-    /// <param name="lingering">Until it completes, the news may still be on its way, so waiting needs no warning.</param>
+    /// <param name="lingering">
+    /// The minimum wait after the removal. Until it completes, the other members may simply not have applied the removal yet, so
+    /// no warning is logged.
+    /// </param>
     private async Task<bool> WaitUntilKnownAsync(Task lingering, IReadOnlyList<ClusterMember> remaining)
     {
         long start = _time.GetTimestamp(), lastLogged = 0;
@@ -219,9 +229,11 @@ internal sealed class RemovalCheck(MemberContext local)
     private bool Omits(PeerAnswer answer) => answer.IsOurs && answer.Cluster!.Members.All(each => each.Id != local.Id);
 
     /// <summary>
-    /// Whether a peer was recovered without this member. One that has never started must have its id there: an abandoned recovery
-    /// may run at an address that this cluster has given to a new member. Once that member has started, this cluster cannot tell
-    /// the case from a wanted recovery of a removed member's directory. It stops, because only that can be undone.
+    /// Whether the server at a peer's address is a forced recovery of this cluster that has removed this member. If the peer has
+    /// never started in this cluster, the recovery must also list the peer's id. Otherwise the server may be an abandoned
+    /// recovery that still runs at an address which this cluster has given to a new member. If the peer has started, that case
+    /// cannot be told from an intended recovery of a removed member's directory. This member then stops, because a needless stop
+    /// can be undone, and writes to two clusters cannot.
     /// </summary>
     private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
         answer is { StatusOfAsker: MembershipStatus.Removed, Lineage: { } lineage } && answer.ClusterId == local.ClusterId

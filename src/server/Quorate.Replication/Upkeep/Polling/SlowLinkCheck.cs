@@ -11,10 +11,14 @@ internal sealed class SlowLinkCheck(MemberContext local)
 {
     private const int Samples = 4;
 
-    /// <summary>A round trip waits for a processor several times.</summary>
+    /// <summary>
+    /// Roughly how often a round trip has to wait for a processor. A scheduling delay can lengthen it that many times.
+    /// </summary>
     private const int WakeUps = 4;
 
-    /// <summary>In a tuned cluster, the heartbeat interval is at least half of the round-trip time.</summary>
+    /// <summary>
+    /// A round trip above this many milliseconds is slow. In a well-tuned cluster, it takes at most two heartbeat intervals.
+    /// </summary>
     private readonly double _limitMs = Math.Max(200, 2 * local.Options.HeartbeatInterval.TotalMilliseconds);
 
     private long[] _delays = [];

@@ -12,10 +12,16 @@ namespace Quorate.Replication.Upkeep.Stalls;
 /// </summary>
 internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applier applier, DatabaseCommitter committer)
 {
-    /// <summary>A database commit needs several syncs, and no call waits for it until the next batch is full.</summary>
+    /// <summary>
+    /// The committer may take this many times the usual limit before it counts as stalled. A database commit needs several syncs,
+    /// and it delays no call until the uncommitted changes have piled up.
+    /// </summary>
     private const int CommitterPatience = 6;
 
-    /// <summary>A disk in trouble often responds after a second or two, however short the election timeout is.</summary>
+    /// <summary>
+    /// The time without progress after which a part counts as stalled: five election timeouts, but at least five seconds. A disk
+    /// often needs a second or two to recover, however short the election timeout is.
+    /// </summary>
     private readonly TimeSpan _limit = TimeSpan.FromSeconds(5 * Math.Max(1, local.Options.ElectionTimeout.TotalSeconds));
 
     private readonly StallTimer _commit = new(local, () => (long)local.State.Committed);
@@ -27,7 +33,10 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     private readonly StallTimer _committerStep = new(local, () => committer.StepNumber);
     private long _lastForwarding;
 
-    /// <summary>A revision that waits for the watch hub. The newest one takes its place when it has been dispatched.</summary>
+    /// <summary>
+    /// A sampled revision that has not been dispatched to the watchers yet. Once it has been, the current revision becomes the
+    /// next sample.
+    /// </summary>
     private long _sampled;
 
     /// <summary>How long <see cref="_sampled"/> has waited. It also finds a hub that advances, but too slowly.</summary>
@@ -37,7 +46,10 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     /// <summary>Whether entries have been pending for so long that their callers have given up.</summary>
     public bool CommitsTimeOut => _commit.Beyond(local.Options.RequestTimeout) is not null;
 
-    /// <summary>Longer than one call can wait, because a healthy cluster loses a forwarded proposal at times.</summary>
+    /// <summary>
+    /// How long a follower's proposals may go without any being applied before that counts as a stall. It is longer than the
+    /// timeout of one call, because even a healthy cluster sometimes loses a forwarded proposal.
+    /// </summary>
     private TimeSpan ForwardingLimit => 2 * _limit;
 
     /// <summary>What makes no progress now, causes before their effects. Any thread may read it.</summary>
@@ -50,13 +62,14 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
             Add(Stall.Disk, writer.Name, _writerStep.Beyond(_limit));
             Add(Stall.Disk, committer.Name, _committerStep.Beyond(waitsForSpace ? _limit : CommitterPatience * _limit));
 
-            // A restart would meet the same disk or the same entry. The applier may run on the thread of the member loop.
+            // A restart is advised only if neither the disk nor a long entry explains the stall, because the member would meet
+            // the same disk or entry again. That holds for the member loop too, since the applier may run on its thread.
             bool isExplained = stalls.Count > 0 || waitsForSpace || applier.IsApplying || !committer.IsIdle;
             Worker loop = local.Inbox.Reader!;
             Add(Stall.Progress, loop.Name, loop.StepDuration, needsRestart: !isExplained);
             Add(Stall.Progress, applier.Name, isExplained ? null : _applierStep.Beyond(_limit), needsRestart: true);
 
-            // A member that is starting or has no leader says so instead.
+            // A member that is starting or has no leader reports that condition elsewhere, so it reports no stalled commits here.
             TimeSpan? forwarding = local.IsLeader ? null : _forwarding.Beyond(ForwardingLimit);
             Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0 ? _commit.Beyond(_limit) ?? forwarding : null);
             Add(Stall.Progress, Stall.Apply, local.IsReady ? _apply.Beyond(_limit) : null);
@@ -78,7 +91,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     /// <summary>Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
-        // An election does not count, but it is no progress either.
+        // While there is no leader, these timers neither advance nor restart: an election is not a stall, but it is not progress
+        // either.
         if (node.Leader != 0)
         {
             _commit.Tick(AwaitsCommit(node));
@@ -99,13 +113,18 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         DispatchDelay.Tick(stores.Watches.HasUndispatched);
     }
 
-    /// <summary>A follower that receives no entries knows of them only from its leader's report.</summary>
+    /// <summary>
+    /// Whether entries are waiting to be committed. A follower that receives no entries cannot see that in its own log, so the
+    /// leader's report counts too.
+    /// </summary>
     private bool AwaitsCommit(RaftNode node) => node.LogEntries.LastIndex > node.LogEntries.Committed
         || local.PeerReports.ReportOf(node.Leader) is { IsCommitStalled: true };
 
     /// <summary>
-    /// The leader knows nothing of proposals that are lost on the way. Their callers give up and retry, so the waits add up,
-    /// also across elections. A member that is not ready may get no more calls, so the sum is forgotten after a pause.
+    /// Measures how long this member's proposals have been pending without any being applied. Only this member can notice that,
+    /// because the leader never sees proposals that are lost on the way. Callers give up and retry, so the waits of successive
+    /// proposals are added up, even across elections. The sum is reset after a period without proposals, because a member that
+    /// reports a stall may get no more calls with which to prove that it has recovered.
     /// </summary>
     private void TickForwarding(RaftNode node)
     {

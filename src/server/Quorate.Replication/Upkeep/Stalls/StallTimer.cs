@@ -3,10 +3,13 @@ using Quorate.Replication.Context;
 namespace Quorate.Replication.Upkeep.Stalls;
 
 /// <summary>
-/// Measures how long work has waited at one position. It counts ticks of the member loop, which are not repeated if they are
-/// missed, so the time in which the process is paused or gets no CPU does not count. Any thread may read it.
+/// Measures how long a part of the member has had work without making progress. It counts ticks of the member loop. Missed ticks
+/// are not made up for, so time in which the process is paused or gets no CPU does not count. Any thread may read it.
 /// </summary>
-/// <param name="position">Changes whenever work is finished. It must be thread-safe, and must not block.</param>
+/// <param name="position">
+/// Returns a number that changes whenever the part makes progress, such as the applied index. It must be thread-safe, and must
+/// not block.
+/// </param>
 internal sealed class StallTimer(MemberContext local, Func<long> position)
 {
     private readonly Lock _gate = new();
