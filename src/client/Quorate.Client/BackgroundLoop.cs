@@ -3,11 +3,12 @@ using Microsoft.Extensions.Logging;
 namespace Quorate.Client;
 
 /// <summary>
-/// Keeps work going that nobody waits for. Every error is logged, and the work starts again after a pause. Neither the cluster
-/// nor the code of a user can end it.
+/// Runs a background task that no caller awaits, and restarts it after each failure. Every error is logged and followed by a
+/// pause, so no exception from the cluster or from a user's code ends the loop.
 /// </summary>
 /// <remarks>
-/// The packages that build on the client compile their own copy of this file, so that they work with later versions of it.
+/// The hosting and service discovery packages compile their own copy of this file, so that they do not depend on an internal type
+/// that a later version of the client may change.
 /// </remarks>
 /// <param name="activity">What the loop does, as the subject of a sentence: "The election jobs".</param>
 internal sealed partial class BackgroundLoop(string activity, ILogger logger, TimeProvider time)
@@ -70,8 +71,8 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
             _pause = s_shortestPause;
         }
 
-        // One cause usually hits all hosts at once. The random part keeps them from coming back at once too. It comes from the
-        // clock, so that a run in virtual time can be repeated.
+        // One cause usually hits all hosts at once. Shortening the pause by a random amount of up to half keeps them from all
+        // retrying at once. The seed comes from the clock, so that a run in virtual time can be repeated.
         await Task.Delay(_pause * (1 - (new Random(time.GetTimestamp().GetHashCode()).NextDouble() / 2)), time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         _pause = _pause < s_longestPause ? _pause * 2 : s_longestPause;

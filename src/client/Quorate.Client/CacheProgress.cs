@@ -14,7 +14,7 @@ internal sealed class CacheProgress(EtcdClient client, KeyRange range, WatchRead
     /// <summary>
     /// Returns the highest revision at which the cluster's range is known to have the same content as the view.
     /// </summary>
-    /// <param name="reported">The revision of the report; 0 if the stream gets none.</param>
+    /// <param name="reported">The revision of the progress report; 0 if the server sends none, like etcd's proxy.</param>
     public async Task<long> ConfirmAsync(CacheView view, long reported, CancellationToken cancellation)
     {
         // A progress report counts only if its revision is later than the one at which the member confirmed this watch. An

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace Quorate.Client;
 
-/// <summary>An immutable copy of a range at one revision. Reading it makes no call.</summary>
+/// <summary>An immutable copy of a range of keys at one revision. Reading it makes no call to the cluster.</summary>
 public sealed class CacheView
 {
     private static readonly Comparer<EtcdPair> s_byKey =
@@ -36,12 +36,18 @@ public sealed class CacheView
         }
     }
 
-    /// <summary>Returns a view that was read later. It keeps this view's set if the pairs are the same.</summary>
+    /// <summary>
+    /// Returns the view that replaces this one after the range was read again. If no pair differs, the result shares this view's
+    /// set, so callers can see by comparing references that nothing has changed.
+    /// </summary>
     internal CacheView ReplacedBy(CacheView later) =>
         Pairs.Count == later.Pairs.Count && Pairs.Zip(later.Pairs).All(both => IsSame(both.First, both.Second))
             ? new CacheView(later.Revision, Pairs) : later;
 
-    /// <summary>Creates a view at a later revision. Changes up to the revision of this view are already in it.</summary>
+    /// <summary>
+    /// Applies a batch of watch events, and returns the resulting view. Events up to this view's revision are skipped, because
+    /// the view already contains them.
+    /// </summary>
     internal CacheView With(WatchBatch batch)
     {
         if (batch.Events.Count == 0)

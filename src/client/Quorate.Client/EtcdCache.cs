@@ -39,7 +39,9 @@ public class EtcdCache : IAsyncDisposable
     /// <summary>The error with which the cluster currently refuses the cache's read or watch; null if there is none.</summary>
     private volatile EtcdException? _refusal;
 
-    /// <summary>Ends the current watch. Each reading of the range has a new one.</summary>
+    /// <summary>
+    /// Cancelling it ends the current watch. It is replaced each time the range is read again, so it also identifies that watch.
+    /// </summary>
     private volatile CancellationTokenSource _watching = new();
     private volatile TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -60,7 +62,10 @@ public class EtcdCache : IAsyncDisposable
         _following = FollowAsync();
     }
 
-    /// <summary>The latest known state: slightly behind, or of any age unless <see cref="IsCurrent"/>.</summary>
+    /// <summary>
+    /// The latest view that the cache has. While <see cref="IsCurrent"/> is true, it is at most slightly behind the cluster.
+    /// Otherwise it can be of any age.
+    /// </summary>
     public virtual CacheView Current => _current ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>
@@ -73,7 +78,9 @@ public class EtcdCache : IAsyncDisposable
     private EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
-    /// <exception cref="EtcdException">The cluster refuses the cache at present, for a permission or a limit.</exception>
+    /// <exception cref="EtcdException">
+    /// The cluster currently refuses the cache's read or watch, because a permission is missing or a limit is reached.
+    /// </exception>
     public virtual async Task<CacheView> AtLeastAsync(long revision, CancellationToken cancellation = default) =>
         (await WaitAsync(revision, onlyWhile: null, cancellation).ConfigureAwait(false))!;
 
@@ -173,7 +180,8 @@ public class EtcdCache : IAsyncDisposable
                 throw Copy(refusal);
             }
 
-            // The revision may belong to a change outside the range. Ask the member to report its progress, which includes it.
+            // The revision may belong to a change outside the range. The watch gets no event for such a change, so ask for a
+            // progress report, which advances the view without one.
             if (_reader is { } reader)
             {
                 await reader.RequestProgressAsync().WaitAsync(cancellation).ConfigureAwait(false);
@@ -231,7 +239,10 @@ public class EtcdCache : IAsyncDisposable
     }
 
     /// <summary>Applies changes until the range has to be read again.</summary>
-    /// <param name="isAlone">Whether to share no stream, because the changes of a revision were too large for one.</param>
+    /// <param name="isAlone">
+    /// Whether the watch gets a stream of its own. That is needed once a response has exceeded the size limit, which fails the
+    /// whole stream with all its watches.
+    /// </param>
     private async Task WatchAsync(bool isAlone)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _watching.Token);
@@ -282,7 +293,10 @@ public class EtcdCache : IAsyncDisposable
         Update(Current);
     }
 
-    /// <summary>Makes the cache read its range again, unless it has done so since it started this watch.</summary>
+    /// <summary>
+    /// Ends the given watch, so that the cache reads its range again. It does nothing if a new read has already replaced that
+    /// watch.
+    /// </summary>
     private void Abandon(CancellationTokenSource watching)
     {
         lock (_lock)

@@ -79,7 +79,8 @@ public partial class EtcdClient
                 yield return last = leader;
             }
 
-            // Without a leader, the first new entry in the election belongs to the next leader.
+            // If the election has a leader, watch its key. Otherwise watch all keys of the election, because the first candidate
+            // to put its key becomes the leader.
             KeyRange range = leader is null ? queue.Range : (EtcdBytes)leader.Key;
             var options = new WatchOptions { StartRevision = revision + 1, PutsOnly = leader is null };
             await using IAsyncEnumerator<WatchBatch> changes = FollowAsync(range, options, cancellation)

@@ -196,7 +196,10 @@ public partial class EtcdClient
         _ => null,
     };
 
-    /// <summary>If all members stay behind, a restore may have set the revision back. A linearizable read shows that.</summary>
+    /// <summary>
+    /// Checks with a linearizable read whether a restore has set the cluster's revision back, and if so lowers the revision that
+    /// the client has seen. Otherwise every member would seem to be behind, and the read would fail.
+    /// </summary>
     private async Task NoticeRestoreAsync(ByteString key, CancellationToken cancellation)
     {
         try

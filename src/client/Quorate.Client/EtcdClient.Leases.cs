@@ -107,7 +107,7 @@ public partial class EtcdClient
         return new EtcdSession(this, Connection.Leases.Keep(lease, ttl, asked)) { IsResumed = true };
     }
 
-    /// <summary>Creates a loop for work that nobody waits for.</summary>
+    /// <summary>Creates a loop that restarts a background task after errors, with this client's logger and clock.</summary>
     internal BackgroundLoop CreateLoop(string activity) =>
         new(activity, Options.LoggerFactory.CreateLogger(ClientTelemetry.Name), Options.TimeProvider);
 

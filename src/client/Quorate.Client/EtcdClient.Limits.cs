@@ -14,7 +14,7 @@ public partial class EtcdClient
     /// <see cref="EtcdErrorKind.LimitExceeded"/>, and the client does not repeat it.
     /// </summary>
     /// <param name="subject">The name of an existing user, or a prefix of keys, depending on the kind.</param>
-    /// <param name="max">0 or more. It may be below the present use; nothing is deleted because of that.</param>
+    /// <param name="max">0 or more. It may be below the current usage; nothing is deleted because of that.</param>
     public virtual Task SetLimitAsync(LimitKind kind, EtcdBytes subject, long max, CancellationToken cancellation = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(max);
@@ -31,7 +31,7 @@ public partial class EtcdClient
             .ConfigureAwait(false) is [_];
     }
 
-    /// <summary>Returns a limit with its use; null if it does not exist, or if the user may not see it.</summary>
+    /// <summary>Returns a limit and how much of it is used; null if it does not exist, or if the user may not see it.</summary>
     public virtual async Task<LimitInfo?> GetLimitAsync(LimitKind kind, EtcdBytes subject,
         CancellationToken cancellation = default)
     {
@@ -41,7 +41,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Lists limits with their use. Root sees all. Other users see their own, and those of prefixes that they may read.
+    /// Lists limits and how much of each is used. Root sees all. Other users see their own, and those of prefixes that they may
+    /// read.
     /// </summary>
     public virtual Task<IReadOnlyList<LimitInfo>> ListLimitsAsync(CancellationToken cancellation = default) =>
         CallLimitsAsync((limits, options) => limits.LimitListAsync(new LimitRequest(), options), isRead: true, cancellation);

@@ -42,7 +42,7 @@ public partial class EtcdClient
         return [.. response.Alarms.Select(alarm => new ActiveAlarm(alarm.MemberID, (AlarmKind)alarm.Alarm))];
     }
 
-    /// <summary>Ends an alarm. Remove its cause first.</summary>
+    /// <summary>Clears an alarm. Remove its cause first, or the member may raise it again.</summary>
     public virtual Task DisarmAsync(ActiveAlarm alarm, CancellationToken cancellation = default)
     {
         var request = new AlarmRequest

@@ -74,7 +74,9 @@ public partial class EtcdClient
     }
 
     /// <summary>Promotes a learner to a voting member.</summary>
-    /// <param name="waitsForCatchUp">Wait until the learner has copied the data. If false, the call fails in that case.</param>
+    /// <param name="waitsForCatchUp">
+    /// Whether to wait until the learner has caught up with the leader. If false, the call fails while the learner is behind.
+    /// </param>
     public virtual async Task PromoteMemberAsync(ulong id, bool waitsForCatchUp = false, CancellationToken cancellation = default)
     {
         while (true)
@@ -121,8 +123,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Asks every member for its state, and says how many more the cluster can lose and what needs attention. It needs no quorum.
-    /// It also reports each endpoint of this client that leads to another cluster, or to none.
+    /// Asks every member for its state, and says how many more voters the cluster can lose and what needs attention. It needs no
+    /// quorum. It also reports each endpoint of this client that leads to another cluster, or to none.
     /// </summary>
     /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
     public virtual async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default) =>
@@ -131,13 +133,13 @@ public partial class EtcdClient
     /// <summary>
     /// Replaces a voter, and returns the new one. A dead voter is removed first. One that runs is removed after the new member
     /// has caught up as a learner and was promoted. The method waits while a step is not safe, and until the new member's process
-    /// was started. It keeps nothing but what the cluster knows, so it can be cancelled and called again.
+    /// was started. It derives each step from the cluster's current state, so it can be cancelled and called again.
     /// </summary>
     /// <param name="progress">Is told each step and each reason to wait, and how to start the new member.</param>
     /// <exception cref="ArgumentException">The replacement does not fit the cluster's members. The message says why.</exception>
     /// <exception cref="EtcdException">
     /// No member answers at first, or a change is refused for good. After a loss of the quorum, the kind is
-    /// <see cref="EtcdErrorKind.NoLeader"/> and <see cref="EtcdException.Advice"/> has the way back.
+    /// <see cref="EtcdErrorKind.NoLeader"/> and <see cref="EtcdException.Advice"/> says how to recover the cluster.
     /// </exception>
     public virtual async Task<MemberInfo> ReplaceMemberAsync(MemberReplacement replacement,
         IProgress<MemberChangeProgress>? progress = null, CancellationToken cancellation = default)

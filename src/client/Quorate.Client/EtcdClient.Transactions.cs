@@ -4,8 +4,9 @@ namespace Quorate.Client;
 public partial class EtcdClient
 {
     /// <summary>
-    /// Runs a function that reads and writes keys in one transaction. If another client has changed a key that the function has
-    /// read, nothing is written, and the function runs again.
+    /// Runs a function that reads and writes keys in one transaction. If another client changes a key between the function's read
+    /// of it and the commit, nothing is written, and the function runs again. <see cref="Isolation"/> says exactly which changes
+    /// count at each level.
     /// </summary>
     /// <param name="work">The function. It may run several times, so it should have no other effects.</param>
     /// <returns>The result of the last run.</returns>

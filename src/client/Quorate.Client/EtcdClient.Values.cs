@@ -2,7 +2,9 @@ using System.Runtime.CompilerServices;
 
 namespace Quorate.Client;
 
-/// <summary>Everyday calls for one key. They use only public methods, so they also work on a fake that overrides those.</summary>
+/// <summary>
+/// Convenience methods for a single key. They use only public methods, so they also work on a fake that overrides those.
+/// </summary>
 public partial class EtcdClient
 {
     /// <summary>Puts a value if the key does not exist.</summary>

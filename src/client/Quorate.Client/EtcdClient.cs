@@ -90,7 +90,7 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// <summary>Returns an invoker that converts keys to and from the namespace.</summary>
     internal CallInvoker WithNamespace(CallInvoker calls) => NamespaceInterceptor.Apply(_namespace, calls);
 
-    /// <summary>Opens a stream at the next member.</summary>
+    /// <summary>Opens a gRPC stream, in this client's namespace, at the member that the endpoint pool chooses.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> call, CancellationToken cancellation,
         Metadata? headers = null) =>
         (await OpenAtAsync(call, cancellation, headers).ConfigureAwait(false)).Stream;
@@ -99,7 +99,10 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
         CancellationToken cancellation, Metadata? headers = null, TimeSpan? limit = null) =>
         Connection.OpenAsync((calls, options) => call(WithNamespace(calls), options), cancellation, headers, limit);
 
-    /// <summary>Makes a call without allocating a function for it.</summary>
+    /// <summary>
+    /// Makes a unary call with this client's timeout and namespace. The request is passed as an argument, so that the caller can
+    /// use a static function and need not allocate a closure.
+    /// </summary>
     /// <inheritdoc cref="ClusterConnection.CallAsync"/>
     internal Task<TAnswer> CallAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, CancellationToken cancellation) =>

@@ -28,8 +28,8 @@ public class EtcdLock : IAsyncDisposable
     public virtual Condition IsHeld => Entry.IsHeld;
 
     /// <summary>
-    /// Cancelled when the work under the lock must stop: with <see cref="EtcdSession.Lost"/>, and when somebody has deleted the
-    /// key. A release cancels it only if the lock has its own session, which ends with it.
+    /// Cancelled when the work under the lock must stop: when <see cref="EtcdSession.Lost"/> is cancelled, and when somebody has
+    /// deleted the key. A release cancels it only if the lock has its own session, which ends with it.
     /// </summary>
     public virtual CancellationToken Lost => Entry.Lost;
 

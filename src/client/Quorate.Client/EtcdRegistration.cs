@@ -10,7 +10,9 @@ namespace Quorate.Client;
 /// </summary>
 public class EtcdRegistration : IAsyncDisposable
 {
-    /// <summary>If others write the key so many times during a put, the registration counts as overwritten by them.</summary>
+    /// <summary>
+    /// After this many conflicts with other clients' writes, a put stops trying and leaves the key to those clients.
+    /// </summary>
     private const int MostConflicts = 5;
 
     /// <summary>If a key that was put again is lost within this time, the next put waits, longer each time.</summary>

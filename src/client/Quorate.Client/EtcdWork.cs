@@ -1,10 +1,10 @@
 namespace Quorate.Client;
 
 /// <summary>
-/// The reads and writes of a function that runs in
+/// One attempt of a transaction: the reads and writes of a function that runs in
 /// <see cref="EtcdClient.TransactAsync{T}(Func{EtcdWork, Task{T}}, Isolation, CancellationToken)"/>. The writes are collected and
-/// committed in one transaction when the function has returned. Later reads of the function see them. The function may
-/// call it from several tasks at once, and must await them: a later write throws <see cref="InvalidOperationException"/>.
+/// committed in one transaction when the function has returned. Later reads of the function see them. The function may call it
+/// from several tasks at once, and must await them: a write after it has returned throws <see cref="InvalidOperationException"/>.
 /// </summary>
 public class EtcdWork
 {
@@ -93,8 +93,9 @@ public class EtcdWork
     }
 
     /// <summary>
-    /// Commits the writes, unless another client has changed a key that the isolation level protects. In that case, the result
-    /// has the current pairs of all keys that were read.
+    /// Commits the writes, unless another client has changed a key that the isolation level protects. In that case, at the two
+    /// serializable levels, the result has the current pairs of all keys that were read, which saves the next attempt from
+    /// reading them again.
     /// </summary>
     internal async Task<TransactionResult> CommitAsync(CancellationToken cancellation)
     {

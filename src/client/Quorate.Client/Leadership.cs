@@ -26,8 +26,8 @@ public class Leadership : IAsyncDisposable
     public virtual Condition IsHeld => Entry.IsHeld;
 
     /// <summary>
-    /// Cancelled when the work of the leader must stop: with <see cref="EtcdSession.Lost"/>, and when somebody has deleted the
-    /// key. A resignation does not cancel it.
+    /// Cancelled when the work of the leader must stop: when <see cref="EtcdSession.Lost"/> is cancelled, and when somebody has
+    /// deleted the key. A resignation does not cancel it.
     /// </summary>
     public virtual CancellationToken Lost => Entry.Lost;
 

@@ -23,7 +23,9 @@ namespace Quorate.Client;
 /// </remarks>
 internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
 {
-    /// <summary>A put gives up if others change the key so many times between its attempts.</summary>
+    /// <summary>
+    /// A put fails with a transient error after this many attempts have each found the key changed by somebody else.
+    /// </summary>
     private const int MostConflicts = 10;
 
     private readonly SemaphoreSlim _writing = new(1, 1);
@@ -164,8 +166,9 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     }
 
     /// <summary>
-    /// Waits for a change after a revision. Returns false if the caller should read the keys again: after a compaction, and once
-    /// in each time to live, because a watch can miss what happens at a member that hangs or in a restore.
+    /// Returns true when one of the keys has an awaited change after the revision. Returns false if the caller should read the
+    /// keys again: after a compaction or an interruption, and after one time to live of the lease, because a watch can miss what
+    /// happens at a member that hangs or in a restore.
     /// </summary>
     /// <param name="isAwaited">Tests the pair after a change. Its argument is null for a deletion.</param>
     public async Task<bool> WatchAsync(SortedSet<EtcdBytes> keys, long revision, Func<EtcdPair?, bool> isAwaited,

@@ -12,7 +12,10 @@ public enum LimitKind
     /// <summary>The leases of a user.</summary>
     Leases = 3,
 
-    /// <summary>The bytes under a prefix: for each revision that is not compacted, its key, its value and 64 more.</summary>
+    /// <summary>
+    /// The bytes stored under a prefix. Each version of a key that is not compacted yet counts with the size of its key, the size
+    /// of its value, and 64 bytes of overhead.
+    /// </summary>
     Bytes = 4,
 
     /// <summary>The keys that exist under a prefix.</summary>

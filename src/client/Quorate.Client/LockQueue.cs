@@ -31,7 +31,9 @@ internal sealed class LockQueue
 
     public string Name { get; }
 
-    /// <summary>The range of the entries. It may have other keys too.</summary>
+    /// <summary>
+    /// The prefix NAME/, under which the entries are. It may also contain keys that are not entries; see <c>IsEntry</c>.
+    /// </summary>
     public KeyRange Range { get; }
 
     /// <summary>The number of entries that may hold the lock at once. It is more than one for a semaphore.</summary>
@@ -43,13 +45,19 @@ internal sealed class LockQueue
     /// </summary>
     public EtcdBytes? BlockingValue { get; init; }
 
-    /// <summary>Every key in the range counts as an entry, as in etcd's own client.</summary>
+    /// <summary>
+    /// Whether every key in the range counts as an entry, as in etcd's own client. By default, keys without a lease and those of
+    /// nested names such as NAME/OTHER are ignored.
+    /// </summary>
     public bool CountsAllKeys { get; init; }
 
     public string KeyOf(long lease) => lease < 0 ? string.Create(CultureInfo.InvariantCulture, $"{Name}/-{(ulong)-lease:x}")
         : string.Create(CultureInfo.InvariantCulture, $"{Name}/{lease:x}");
 
-    /// <summary>Returns false for data without a lease, and for the entries of a longer name such as NAME/OTHER.</summary>
+    /// <summary>
+    /// Whether a key in the range belongs to a holder or a waiter of this lock. Unless <c>CountsAllKeys</c> is set, a key without
+    /// a lease does not, nor does an entry of another lock with a nested name such as NAME/OTHER.
+    /// </summary>
     public bool IsEntry(EtcdPair pair) =>
         CountsAllKeys || (pair.Lease != 0 && !pair.Key.Span[Range.Key.Length..].Contains((byte)'/'));
 
@@ -68,10 +76,12 @@ internal sealed class LockQueue
         }
     }
 
-    /// <summary>Reads the state of an entry. Returns null if its key no longer exists.</summary>
+    /// <summary>
+    /// Reads which older entries keep an entry from holding the lock. Returns null if the entry's own key no longer exists.
+    /// </summary>
     /// <returns>
-    /// The <see cref="MaxHolders"/> keys directly before the entry; null if it holds the lock. It cannot get the lock while all
-    /// of them exist, so other deletions need not wake it.
+    /// The revision of the read, and the <see cref="MaxHolders"/> blocking keys directly before the entry. The set is null if the
+    /// entry holds the lock. It cannot get the lock while all of them exist, so other deletions need not wake it.
     /// </returns>
     public async Task<(SortedSet<EtcdBytes>? Blocking, long Revision)?> ReadBlockingAsync(EtcdClient client, string key,
         long created, CancellationToken cancellation)

@@ -47,7 +47,9 @@ internal sealed class LockQueueEntry
         Key = queue.KeyOf(session.LeaseId);
     }
 
-    /// <summary>The argument for an attempt that does not wait for other holders.</summary>
+    /// <summary>
+    /// An already cancelled token. Pass it as <c>wait</c> to <c>AcquireAsync</c> to give up at once if the lock is taken.
+    /// </summary>
     public static CancellationToken NoWait => new(canceled: true);
 
     public string Key { get; private set; }
@@ -188,7 +190,9 @@ internal sealed class LockQueueEntry
         _ = LeaveAsync();
     }
 
-    /// <summary>Returns false if the entry had already left.</summary>
+    /// <summary>
+    /// Marks the entry as released, and records whether it had been lost by then. Returns false if it was already marked.
+    /// </summary>
     private bool MarkAsLeft()
     {
         lock (_leaving)
@@ -277,12 +281,16 @@ internal sealed class LockQueueEntry
                 return put;
             }
 
-            // A restore has brought back the key of an earlier entry. Its revision is too old to be a fencing token.
+            // A restore has brought back the key of an earlier entry. Its revision is too old to be a fencing token, so give up
+            // this key's name, and put a new key under another one.
             _session.UnusedKeys.Retire(Key);
         }
     }
 
-    /// <summary>Finds the key that the earlier owner of a resumed session has left in the queue. It may have a suffix.</summary>
+    /// <summary>
+    /// Finds the key that the earlier owner of a resumed session has left in the queue, so that this entry can keep its position;
+    /// null if there is none. It searches by prefix, because that key may be NAME/LEASE with a suffix.
+    /// </summary>
     private async Task<string?> FindInheritedKeyAsync(CancellationToken cancellation)
     {
         if (!_session.IsResumed)

@@ -26,7 +26,7 @@ internal sealed class UnusedKeys(EtcdSession session)
 
     private static readonly TimeSpan s_longestInterval = TimeSpan.FromMinutes(1);
 
-    /// <summary>Completed when the loop should look at once.</summary>
+    /// <summary>Completed to make the background loop check the lease's keys now, instead of after its pause.</summary>
     private volatile TaskCompletionSource _wanted = new();
     private int _isRunning;
 
@@ -37,7 +37,10 @@ internal sealed class UnusedKeys(EtcdSession session)
 
     public bool IsRetired(EtcdBytes key) => Retired.ContainsKey(session.Client.FullKey(key));
 
-    /// <summary>Chooses the key for a new entry of a queue, and marks it as used. A retired key gets a suffix.</summary>
+    /// <summary>
+    /// Chooses the key for a new entry of a queue, and marks it as used. If the usual key is retired, a suffix is appended to
+    /// make a name that is not.
+    /// </summary>
     /// <returns>The key, and its creation revision at its last use or 0.</returns>
     public (string Key, long LastCreated) Take(string usualKey)
     {
@@ -51,7 +54,10 @@ internal sealed class UnusedKeys(EtcdSession session)
         }
     }
 
-    /// <param name="interruptions">The number of interruptions of the lease when the key was taken.</param>
+    /// <param name="interruptions">
+    /// The lease's count of interruptions when the key was taken. If it has grown since, the cluster may have been restored, so
+    /// the keys are checked at once.
+    /// </param>
     public void Release(string key, long created, int interruptions)
     {
         lock (Released)
@@ -108,8 +114,8 @@ internal sealed class UnusedKeys(EtcdSession session)
     }
 
     /// <summary>
-    /// Retires the released keys that exist although nobody has used them during the call, and deletes all retired keys. Returns
-    /// false if it has to be tried again.
+    /// Lists the keys of the lease. A released key that is among them, and that the session has not taken again meanwhile, has
+    /// come back and is retired. Then all retired keys in the list are deleted. Returns false if it has to be tried again.
     /// </summary>
     private async Task<bool> TrySweepAsync(CancellationToken cancellation)
     {

@@ -3,8 +3,8 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>
-/// What a watch has seen of the history of the cluster. It tells whether the watch can resume without a gap after a restore or a
-/// compaction.
+/// Remembers the cluster id and the revisions that a watch has seen, and uses them to decide whether the watch can resume without
+/// a gap after a restore or a compaction.
 /// </summary>
 internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
 {
@@ -78,7 +78,8 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
         }
         catch (EtcdCompactedException)
         {
-            // There was another compaction. The next refusal contains its revision.
+            // There was another compaction meanwhile. Reopen the watch at the same revision: the member will cancel it again and
+            // report the new compaction revision, with which this check is repeated.
             return next;
         }
     }

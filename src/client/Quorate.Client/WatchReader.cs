@@ -42,7 +42,7 @@ internal sealed class WatchReader : IDisposable
     private int _isDisposed;
     private bool _isStarted;
 
-    /// <summary>The timestamp at which the stream was opened, if it does not require a leader.</summary>
+    /// <summary>When the stream was opened at a member that has no leader; null for a stream that requires a leader.</summary>
     private long? _leaderlessSince;
 
     /// <param name="headers">Additional headers for the member; null for none.</param>
@@ -64,8 +64,8 @@ internal sealed class WatchReader : IDisposable
     public bool ReportsCreation { get; set; }
 
     /// <summary>
-    /// Decides which streams the watch shares. Null gives it a plain stream, which reads nothing ahead, sends nothing by itself
-    /// and passes refusals on. That is for proxies and tools.
+    /// The watch shares a stream only with watches of the same purpose. Null, for proxies and tools, gives it its own stream,
+    /// with no read-ahead, no automatic progress requests, and no retry when a limit or a lack of memory refuses it.
     /// </summary>
     public WatchPurpose? Purpose { get; init; }
 
@@ -99,7 +99,7 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool NeverResumes { get; init; }
 
-    /// <summary>Called before the watch resumes: with the refusal if members have no room for it, or else null.</summary>
+    /// <summary>Called on each interruption, with the error if a limit or a lack of memory caused it, or else null.</summary>
     public Action<EtcdException?>? Interrupted { get; init; }
 
     /// <summary>Whether a stream has failed since the reader was created.</summary>
@@ -249,8 +249,8 @@ internal sealed class WatchReader : IDisposable
     }
 
     /// <summary>
-    /// Reads the next response. A stream without a leader ends once any member has one. Even at the same member the watch then
-    /// needs a new stream, because this one would not show the next loss of the leader.
+    /// Reads the next response. A stream at a member without a leader is ended once any member has one. Even at the same member
+    /// the watch then needs a new stream, because this one would not show the next loss of the leader.
     /// </summary>
     /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
     private Task<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
@@ -282,7 +282,7 @@ internal sealed class WatchReader : IDisposable
         return _leaderlessSince is null ? throw new TimeoutException("the member does not respond") : false;
     }
 
-    /// <summary>Returns what the caller gets for a response; null for nothing.</summary>
+    /// <summary>Updates the resume position from a response. Returns what to pass to the caller; null to keep reading.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
     {
         if (response.Canceled)
@@ -293,7 +293,7 @@ internal sealed class WatchReader : IDisposable
         bool isBroken = response.Created && ((EndsAfterInterruption && WasInterrupted) || (Continuity is not null
             && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
 
-        // A report without a revision comes from the shared stream, and not from the member.
+        // Only a response with a revision shows that the member serves. The client itself makes the reports that have none.
         if (response.Header.Revision > 0 && _leaderlessSince is null)
         {
             Endpoint?.Succeeded();

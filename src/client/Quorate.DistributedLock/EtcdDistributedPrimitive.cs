@@ -2,7 +2,7 @@ using Quorate.Client;
 
 namespace Quorate.DistributedLock;
 
-/// <summary>The methods that locks and semaphores have in common.</summary>
+/// <summary>The base class of locks and semaphores, with the methods that acquire them.</summary>
 public abstract class EtcdDistributedPrimitive
 {
     private readonly LockAcquirer? _acquirer;
@@ -14,12 +14,15 @@ public abstract class EtcdDistributedPrimitive
 
     private LockAcquirer Places => _acquirer ?? throw MockSupport.NotOverridden(this);
 
-    /// <summary>Waits to enter. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
+    /// <summary>
+    /// Acquires the lock, or a place in the semaphore. Returns null if the timeout expires first; with a timeout of zero it does
+    /// not wait.
+    /// </summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
     public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireAsync(TimeSpan timeout = default,
         CancellationToken cancellationToken = default) => Places.TryAcquireAsync(timeout, cancellationToken);
 
-    /// <summary>Waits to enter.</summary>
+    /// <summary>Waits until it has acquired the lock, or a place in the semaphore.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>

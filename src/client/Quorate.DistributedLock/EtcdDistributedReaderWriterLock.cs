@@ -21,12 +21,15 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
 
     private LockAcquirer Writers => field ?? throw MockSupport.NotOverridden(this);
 
-    /// <summary>Waits to read. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
+    /// <summary>
+    /// Acquires the lock as one of its readers. Returns null if the timeout expires first; with a timeout of zero it does not
+    /// wait.
+    /// </summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
     public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireReadLockAsync(TimeSpan timeout = default,
         CancellationToken cancellationToken = default) => Readers.TryAcquireAsync(timeout, cancellationToken);
 
-    /// <summary>Waits to read.</summary>
+    /// <summary>Waits until it has acquired the lock as one of its readers.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
@@ -41,12 +44,14 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
     public virtual EtcdDistributedSynchronizationHandle AcquireReadLock(TimeSpan? timeout = null,
         CancellationToken cancellationToken = default) => Readers.Acquire(timeout, cancellationToken);
 
-    /// <summary>Waits to write. Returns null if the timeout expires first; with a timeout of zero it does not wait.</summary>
+    /// <summary>
+    /// Acquires the lock as its only writer. Returns null if the timeout expires first; with a timeout of zero it does not wait.
+    /// </summary>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>
     public virtual ValueTask<EtcdDistributedSynchronizationHandle?> TryAcquireWriteLockAsync(TimeSpan timeout = default,
         CancellationToken cancellationToken = default) => Writers.TryAcquireAsync(timeout, cancellationToken);
 
-    /// <summary>Waits to write.</summary>
+    /// <summary>Waits until it has acquired the lock as its only writer.</summary>
     /// <param name="timeout">Null to wait without a limit.</param>
     /// <exception cref="TimeoutException">The timeout expired first.</exception>
     /// <exception cref="EtcdException">No member can be reached, or the cluster refused the request.</exception>

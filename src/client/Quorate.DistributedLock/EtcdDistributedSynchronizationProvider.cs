@@ -61,7 +61,10 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
     IDistributedSemaphore IDistributedSemaphoreProvider.CreateSemaphore(string name, int maxCount) =>
         CreateSemaphore(name, maxCount);
 
-    /// <summary>Escapes slashes. Otherwise other kinds of clients would let the lock "a" wait for the lock "a/b".</summary>
+    /// <summary>
+    /// Escapes the slashes in a name. etcd's other clients count every key under "a/" as a contender for the lock "a", so without
+    /// this they would make it wait for the unrelated lock "a/b".
+    /// </summary>
     private static string Escape(string name)
     {
         ArgumentNullException.ThrowIfNull(name);

@@ -12,7 +12,7 @@ public static class EtcdClientConfiguration
     private static readonly string[] s_settings = [.. typeof(EtcdClientSettings).GetProperties().Select(each => each.Name)];
 
     /// <summary>
-    /// Reads the options with a name. They come from the connection string of this name (see
+    /// Reads the client options that are configured under a name. They come from the connection string of this name (see
     /// <see cref="EtcdClientOptions.Parse"/>), from the section of this name (see <see cref="EtcdClientSettings"/>), or from
     /// both. A setting in the section overrides the same setting in the connection string.
     /// </summary>
@@ -89,7 +89,10 @@ public static class EtcdClientConfiguration
         }
     }
 
-    /// <summary>JSON has no comments, so people write them as settings whose names begin with two slashes.</summary>
+    /// <summary>
+    /// Returns the settings of a section, except those whose names begin with two slashes. People use those as comments, which
+    /// JSON lacks.
+    /// </summary>
     private static IEnumerable<IConfigurationSection> WithoutComments(IConfigurationSection section) =>
         section.GetChildren().Where(each => !each.Key.StartsWith("//", StringComparison.Ordinal));
 

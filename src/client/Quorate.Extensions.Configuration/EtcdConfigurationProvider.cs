@@ -122,7 +122,10 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         throw new OperationCanceledException("the watch has ended");
     }
 
-    /// <param name="isFirst">The program has just started, so the state file may be out of date.</param>
+    /// <param name="isFirst">
+    /// Whether this is the first load. The state file may then be out of date, so it is written even if the settings have not
+    /// changed.
+    /// </param>
     /// <returns>False if the settings have not changed.</returns>
     private bool Apply(CacheView view, bool isFirst)
     {

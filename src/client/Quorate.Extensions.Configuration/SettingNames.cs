@@ -130,6 +130,9 @@ internal sealed partial class SettingNames(ILogger logger)
     [LoggerMessage(1, LogLevel.Error, "The value of {Key} is malformed JSON, so {Outcome}; see its line {Line}")]
     private partial void LogMalformed(string key, string outcome, long line);
 
-    /// <summary>The current value of a key, and the settings of its last valid one.</summary>
+    /// <summary>
+    /// The current value of a key, and the settings parsed from it. If a JSON value has become malformed, the settings are still
+    /// those of the last valid value.
+    /// </summary>
     private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings);
 }

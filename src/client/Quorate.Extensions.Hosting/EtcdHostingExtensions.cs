@@ -37,7 +37,7 @@ public static class EtcdHostingExtensions
     /// </summary>
     /// <typeparam name="TWorker">
     /// The service. It does not have to be registered. Its scoped services are disposed when the leadership ends. Its constructor
-    /// can take the <see cref="Leadership"/>, to make their writes depend on <see cref="Leadership.IsHeld"/>.
+    /// can take the <see cref="Leadership"/>, to make its writes depend on <see cref="Leadership.IsHeld"/>.
     /// </typeparam>
     /// <param name="name">The name of the election. The hosts that use the same name elect one of them.</param>
     public static IServiceCollection AddLeaderElected<

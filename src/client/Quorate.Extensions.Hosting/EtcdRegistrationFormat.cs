@@ -3,7 +3,7 @@ namespace Quorate.Extensions.Hosting;
 /// <summary>How a registration is stored. The formats have different keys, so a host can register in both.</summary>
 public enum EtcdRegistrationFormat
 {
-    /// <summary>The URL as text, at <c>NAME/HOST:PORT</c>. Go's resolver skips it.</summary>
+    /// <summary>The URL as text, at <c>NAME/HOST:PORT</c>. The resolver in etcd's Go client ignores such a value.</summary>
     Url,
 
     /// <summary>

@@ -171,7 +171,7 @@ internal sealed partial class LeaderElectedService<
             await worker.StopAsync(overdue).ConfigureAwait(false);
         }
 
-        // The services of the worker must not be disposed while it runs.
+        // Wait until the worker has really ended, because the caller disposes its scoped services next.
         await work.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (work.IsFaulted)
         {

@@ -19,7 +19,8 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Begins the registration. The web server of the host is listening now, and the host does not wait for etcd.
+    /// Begins the registration. It starts only now because the host's web server must be listening first, and it runs in the
+    /// background so that an outage of etcd does not delay the host's start.
     /// </summary>
     /// <exception cref="UriFormatException">The URL has no host.</exception>
     public Task StartedAsync(CancellationToken cancellationToken)
@@ -52,7 +53,10 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
 
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
-    /// <summary>The value of Go's name service (spec 03). Go ignores "Url", which keeps the scheme and the path.</summary>
+    /// <summary>
+    /// Returns the JSON that the resolver in etcd's Go client expects (spec 03). The extra field "Url", which Go ignores, keeps
+    /// the scheme and the path for Quorate's own service discovery.
+    /// </summary>
     private static string ToJson(Uri url)
     {
         var address = JsonEncodedText.Encode(url.Port < 0 ? url.Host : $"{url.Host}:{url.Port}");

@@ -24,7 +24,10 @@ public static class EtcdServiceDiscoveryExtensions
     /// Lets gRPC channels resolve <c>etcd:///NAME</c> to the hosts under <c>services/NAME/</c>. It uses the registered
     /// <see cref="EtcdClient"/>. A channel finds the resolver through its <c>GrpcChannelOptions.ServiceProvider</c>.
     /// </summary>
-    /// <param name="prefix">The prefix of the keys of all services. If it is empty, an address means the same as in Go.</param>
+    /// <param name="prefix">
+    /// The prefix of the keys of all services. If it is empty, <c>etcd:///NAME</c> refers to the keys under <c>NAME/</c>, as in
+    /// etcd's Go client.
+    /// </param>
     public static IServiceCollection AddEtcdGrpcResolver(this IServiceCollection services, string prefix = "services/") =>
         services.AddLogging().AddSingleton<ResolverFactory>(provider => new EtcdResolverFactory(
             provider.GetRequiredService<EtcdClient>(), prefix, provider.GetRequiredService<ILogger<EtcdResolver>>()));

@@ -27,7 +27,7 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
         {
             if (endpoints.Endpoints.Count > 0)
             {
-                // Another provider has already found endpoints.
+                // Another provider has already found endpoints. They take precedence, so etcd adds none.
                 return;
             }
 
@@ -43,8 +43,8 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
         public ValueTask DisposeAsync() => default;
 
         /// <summary>
-        /// "https+http" means the hosts with https, and those with http only if there are none. Addresses without a scheme follow
-        /// that choice.
+        /// "https+http" means the hosts with https, and those with http only if there are none. An address that was registered
+        /// without a scheme is used with the chosen one.
         /// </summary>
         private IEnumerable<ServiceAddress> WithPreferredScheme(IReadOnlyList<ServiceAddress> hosts)
         {

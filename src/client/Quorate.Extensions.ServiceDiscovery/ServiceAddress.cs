@@ -7,7 +7,9 @@ namespace Quorate.Extensions.ServiceDiscovery;
 /// <summary>Where a registered host is reached: a URL, or only a host with an optional port.</summary>
 internal sealed record ServiceAddress
 {
-    /// <summary>Lets <see cref="Uri"/> parse an address without a scheme. It has no default port.</summary>
+    /// <summary>
+    /// A placeholder scheme that lets <see cref="Uri"/> parse an address without one. Unlike http, it implies no default port.
+    /// </summary>
     private const string AnyScheme = "any";
 
     private readonly Uri _url;
@@ -46,7 +48,10 @@ internal sealed record ServiceAddress
 
     public DnsEndPoint ToHostAndPort(int defaultPort) => new(_url.Host, _url.Port < 0 ? defaultPort : _url.Port);
 
-    /// <summary>For service discovery, port 0 is the default port of the request's scheme.</summary>
+    /// <summary>
+    /// Converts the address for .NET's service discovery. An address without a scheme and a port gets port 0, which there stands
+    /// for the default port of the request's scheme.
+    /// </summary>
     public EndPoint ToEndPoint() => _url.Scheme == AnyScheme ? ToHostAndPort(defaultPort: 0) : new UriEndPoint(_url);
 
     private static ServiceAddress? OfUrl(string? text) =>
@@ -54,7 +59,9 @@ internal sealed record ServiceAddress
 
     private static ServiceAddress? OfHost(string text) => text.Contains('/') ? null : OfUrl($"{AnyScheme}://{text}");
 
-    /// <summary>Go matches the names of JSON fields without regard to case.</summary>
+    /// <summary>
+    /// Returns a string field of a JSON object, or null. It ignores the case of the name, as Go's JSON decoder does.
+    /// </summary>
     private static string? Field(JsonDocument json, string name) => json.RootElement.EnumerateObject()
         .Where(each => each.Value.ValueKind == JsonValueKind.String && each.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
         .Select(each => each.Value.GetString()).LastOrDefault();

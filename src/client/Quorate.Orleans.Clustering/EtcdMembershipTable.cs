@@ -52,7 +52,10 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
     public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion,
         CancellationToken cancellationToken = default) => UpdateRowAsync(entry, "0", tableVersion, cancellationToken);
 
-    /// <summary>Returns false if another silo has changed the table since it was read.</summary>
+    /// <summary>
+    /// Writes a silo's row and the table's new version in one transaction. Returns false, and writes nothing, if the row or the
+    /// version has changed since the caller read its etag.
+    /// </summary>
     public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion,
         CancellationToken cancellationToken = default)
     {

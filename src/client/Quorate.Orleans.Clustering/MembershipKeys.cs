@@ -5,8 +5,8 @@ using Quorate.Client;
 namespace Quorate.Orleans.Clustering;
 
 /// <summary>
-/// The keys and values of the membership table: its version, a row for each silo, and the time when each silo last reported
-/// itself.
+/// The keys and values of the membership table: its version, a row for each silo, and the time when each silo last reported that
+/// it is alive.
 /// </summary>
 internal sealed class MembershipKeys(string prefix, string clusterId)
 {
@@ -17,8 +17,8 @@ internal sealed class MembershipKeys(string prefix, string clusterId)
     public string Silos => All + "silos/";
 
     /// <summary>
-    /// The prefix of the times at which silos reported themselves. They have their own keys, because they change often and must
-    /// not change the version of the table.
+    /// The prefix of the keys with the time at which each silo last reported that it is alive. These times are not in the rows,
+    /// because they change often and must not change the version of the table.
     /// </summary>
     public string Alive => All + "alive/";
 

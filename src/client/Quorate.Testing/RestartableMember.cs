@@ -44,7 +44,7 @@ internal sealed class RestartableMember(EtcdServerOptions options)
         }
     }
 
-    /// <summary>The member from one start to its stop.</summary>
+    /// <summary>One run of the member, from a start until the following stop.</summary>
     private sealed class Run
     {
         private readonly CancellationTokenSource _stopping = new();

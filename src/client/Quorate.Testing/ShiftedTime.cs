@@ -75,7 +75,9 @@ internal sealed class ShiftedTime : TimeProvider
             }
         }
 
-        /// <summary>Shortens the rest of the timer after the clock was advanced.</summary>
+        /// <summary>
+        /// Reschedules the real timer after the clock was advanced, so that it fires at its due time on that clock.
+        /// </summary>
         public void Shift()
         {
             lock (_time._lock)

@@ -31,7 +31,10 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
         }
     }
 
-    /// <summary>Resolves all names in the background, once in <see cref="EtcdClientOptions.AddressRefresh"/>.</summary>
+    /// <summary>
+    /// Resolves the names that have addresses again, in the background, if <see cref="EtcdClientOptions.AddressRefresh"/> has
+    /// passed since the last refresh.
+    /// </summary>
     public void RefreshIfOld()
     {
         if (options.TimeProvider.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= options.AddressRefresh)
@@ -51,7 +54,10 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
     /// Checks, before a connection is opened, that the names which led to an address still resolve to it, because the address may
     /// belong to another host by now. While the name servers are slow or down, the address is assumed to be valid.
     /// </summary>
-    /// <exception cref="SocketException">The address is outdated, or it is a name, which its addresses replace.</exception>
+    /// <exception cref="SocketException">
+    /// The names no longer resolve to the address. It is also thrown if the address is itself an unresolved name, because calls
+    /// must use the addresses that its lookup publishes.
+    /// </exception>
     public async Task ConfirmAsync(EndpointAddress address)
     {
         Task<SocketException?>[] lookups;
@@ -99,7 +105,10 @@ internal sealed class AddressBook(EtcdClientOptions options, EndpointResolver re
         name.Lookup is { } last && (!last.IsCompleted || options.NetworkTime.GetElapsedTime(name.LookedUpAt) < s_fresh) ? last
             : name.Lookup = Task.Run(() => ResolveAsync(name));
 
-    /// <summary>Returns the error of the lookup, or null. After an error, open connections stay in use.</summary>
+    /// <summary>
+    /// Looks up a name and publishes its addresses. Returns null on success, and otherwise the error. After an error the known
+    /// addresses are kept, so open connections stay in use.
+    /// </summary>
     private async Task<SocketException?> ResolveAsync(Entry name)
     {
         try

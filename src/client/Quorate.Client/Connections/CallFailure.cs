@@ -15,7 +15,9 @@ internal static class CallFailure
     /// <summary>The error with which a member that waits with --join refuses HTTP/2 altogether (RFC 9113 §7).</summary>
     private const long Http11Required = 0xd;
 
-    /// <summary>The call found no connection that would take it, so no member can have received it.</summary>
+    /// <summary>
+    /// Whether the call found no connection that would take it. No member has processed it then, so even a write can be repeated.
+    /// </summary>
     public static bool FoundNoConnection(RpcException error) =>
         FoundNoConnection(error.Status.DebugException) || HasHttp2Error(error, Http11Required) || IsRefusedStream(error);
 
@@ -25,7 +27,10 @@ internal static class CallFailure
     /// </summary>
     public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
-    /// <summary>The stream was reset, or its connection ended with an error code. .NET has one exception for both.</summary>
+    /// <summary>
+    /// Whether the HTTP/2 stream was reset, or its whole connection ended with an error code. The two cannot be told apart,
+    /// because .NET throws the same exception for both.
+    /// </summary>
     public static bool IsHttp2Error(RpcException error) =>
         Causes(error.Status.DebugException).Any(cause => cause is HttpProtocolException);
 
@@ -63,11 +68,14 @@ internal static class CallFailure
     }
 
     /// <summary>
-    /// The member's certificate was not accepted. That does not change by itself, so it is useless to try again.
+    /// Whether TLS authentication failed, as when the member's certificate is not trusted. That does not change by itself, so it
+    /// is useless to try again.
     /// </summary>
     public static bool IsUntrusted(Exception error) => Causes(error).Any(cause => cause is AuthenticationException);
 
-    /// <summary>Returns the advice that a member has sent beside an error; null if there is none.</summary>
+    /// <summary>
+    /// Returns the hint on what to do about an error, which a member can send in a gRPC trailer; null if there is none.
+    /// </summary>
     public static string? AdviceOf(RpcException error) =>
         error.Trailers.GetValueBytes(EtcdException.AdviceTrailer) is { } advice ? Encoding.UTF8.GetString(advice) : null;
 

@@ -8,9 +8,9 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The state that a client shares with its namespaces: the endpoints and the token. It also decides which calls are repeated
-/// after a failure. A call is repeated if it found no connection, if a member refused it before doing anything, or if it changes
-/// nothing. Any other call may already have had an effect.
+/// The state that a client shares with the clients that <c>InNamespace</c> creates from it: the endpoints and the token. It also
+/// decides which calls are repeated after a failure. A call is repeated if it found no connection, if a member refused it before
+/// doing anything, or if it changes nothing. Any other call may already have had an effect.
 /// </summary>
 /// <remarks>
 /// A write that a member may have received is never repeated, because a timeout or a lost connection says nothing about its fate:
@@ -75,7 +75,10 @@ internal class ClusterConnection : IAsyncDisposable
         set => Volatile.Write(ref _token, value);
     }
 
-    /// <summary>The highest revision that was passed to <see cref="Advance"/>.</summary>
+    /// <summary>
+    /// The highest revision that the client has recorded from a response. It falls only when <see cref="Rewind"/> records a
+    /// restore.
+    /// </summary>
     public long SeenRevision => Volatile.Read(ref _seenRevision);
 
     /// <summary>
@@ -133,11 +136,17 @@ internal class ClusterConnection : IAsyncDisposable
         attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
         || (error.Is(ErrorTraits.TurnedAway) && Endpoints.HasCandidate(deadline));
 
-    /// <summary>Waits before a retry, once each endpoint has had an attempt.</summary>
+    /// <summary>
+    /// Pauses before a retry. There is no pause while the call has made fewer attempts than there are endpoints, so that it moves
+    /// to the next member at once.
+    /// </summary>
     public Task PauseAsync(int attempts, Deadline deadline, CancellationToken cancellation) =>
         attempts < Endpoints.Count ? Task.CompletedTask : Task.Delay(deadline.RetryPause, Options.NetworkTime, cancellation);
 
-    /// <summary>Records the revision of an answer. Returns false if an earlier answer had a higher one.</summary>
+    /// <summary>
+    /// Records the revision of a response. Returns false if an earlier response had a higher one, which means that this one shows
+    /// an older state than the client has already seen.
+    /// </summary>
     public bool Advance(long revision)
     {
         Interlocked.Increment(ref _revisionReports);

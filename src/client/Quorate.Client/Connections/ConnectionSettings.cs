@@ -37,12 +37,14 @@ internal sealed record ConnectionSettings
 
     public bool SkipsVerification { get; init; }
 
-    /// <summary>A second name that the members' certificates may contain.</summary>
+    /// <summary>A name that is accepted in a member's certificate besides the host name of its endpoint.</summary>
     public string AlternativeName { get; init; } = "";
 
     public SslProtocols TlsVersions { get; init; } = SslProtocols.Tls12 | SslProtocols.Tls13;
 
-    /// <summary>NAME or NAME:PASSWORD. With a <see cref="Password"/>, all of it is the name.</summary>
+    /// <summary>
+    /// The user, as NAME or NAME:PASSWORD. If <see cref="Password"/> is set, the whole text is the name, even with a colon.
+    /// </summary>
     public string User { get; init; } = "";
 
     public string Password { get; init; } = "";

@@ -1,6 +1,9 @@
 namespace Quorate.Client.Connections;
 
-/// <summary>The end of a call with all its attempts. Steps of the wall clock do not move it.</summary>
+/// <summary>
+/// The time by which a call must end, including all its retries. It is measured with a monotonic clock, so setting the system's
+/// time does not move it.
+/// </summary>
 /// <param name="limit">The time from now; null for no limit.</param>
 internal readonly struct Deadline(EtcdClientOptions options, TimeSpan? limit)
 {
@@ -11,7 +14,10 @@ internal readonly struct Deadline(EtcdClientOptions options, TimeSpan? limit)
 
     public bool HasPassed => Left <= TimeSpan.Zero;
 
-    /// <summary>The pause before a retry. It grows from 50 to 500 ms with the age of the call, and ends with the call.</summary>
+    /// <summary>
+    /// The pause before a retry. It is a quarter of the time that the call has taken so far, kept between 50 and 500 ms, and is
+    /// cut short at the deadline.
+    /// </summary>
     public TimeSpan RetryPause => TimeSpan.FromMilliseconds(Math.Min(
         Math.Clamp(options.NetworkTime.GetElapsedTime(_start).TotalMilliseconds / 4, 50, 500),
         Math.Max(1, Math.Ceiling(Left?.TotalMilliseconds ?? double.MaxValue))));

@@ -4,8 +4,8 @@ namespace Quorate.Client.Connections;
 /// One address of a member, and the state of the connection to it. Whenever that state is in doubt, callers use
 /// <see cref="CheckAsync"/>, which connects if there is no connection, and asks the member for its health.
 /// </summary>
-/// <param name="names">Confirms the address before each dial.</param>
-/// <param name="changed">Called when a check has ended, or a call has changed the state.</param>
+/// <param name="names">Checks, before a new connection is made, that DNS still has this address for the member.</param>
+/// <param name="changed">Called when a health check has ended, or a call has changed the state.</param>
 /// <param name="disposed">Cancelled when the client is disposed.</param>
 internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, AddressBook names, Action<Endpoint> changed,
     CancellationToken disposed)
@@ -66,7 +66,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>Why the endpoint is degraded or failed; null if nothing has gone wrong since it was last ready.</summary>
     public string? Trouble { get; private set; }
 
-    /// <summary>The timestamp of the last call that failed here.</summary>
+    /// <summary>
+    /// The timestamp of the last call that failed here. If all endpoints are degraded, the pool prefers the one whose failure is
+    /// oldest.
+    /// </summary>
     public long DegradedAt { get; private set; }
 
     public bool LacksLeader => Trouble is { } trouble && ErrorTable.KindOf(trouble) == EtcdErrorKind.NoLeader;
@@ -80,7 +83,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// <summary>The time since the state was last set.</summary>
     public TimeSpan Age => _time.GetElapsedTime(Volatile.Read(ref _changedAt));
 
-    /// <summary>The pause before a degraded or failed endpoint is checked again while others are ready: 0.5 to 4 s.</summary>
+    /// <summary>
+    /// The pause before a degraded or failed endpoint is checked again while others are ready. It doubles with each failure in a
+    /// row, from 0.5 to 4 s.
+    /// </summary>
     public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, MaxBackoffDoublings));
 
     /// <summary>
@@ -142,7 +148,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         CheckIfQuiet();
     }
 
-    /// <summary>Records that the member has served a call that needs a leader.</summary>
+    /// <summary>
+    /// Records that the member has served a call that needs a leader. That proves it healthy, so a degraded endpoint becomes
+    /// ready again.
+    /// </summary>
     public void Succeeded()
     {
         Connection.Heard();
@@ -246,7 +255,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         }
     }
 
-    /// <remarks>The HTTP handler calls this with its own locks held, so it calls no logger.</remarks>
+    /// <remarks>
+    /// Runs when the last socket of a connection has closed. The HTTP handler holds its own locks then, so this method must not
+    /// run a user's code, such as a logger.
+    /// </remarks>
     private void OnLost(MemberConnection connection)
     {
         lock (_lock)

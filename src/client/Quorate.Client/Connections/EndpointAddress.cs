@@ -5,7 +5,8 @@ namespace Quorate.Client.Connections;
 /// <summary>The address of an endpoint.</summary>
 /// <param name="Uri">The URL for calls. With the scheme https, the connection uses TLS.</param>
 /// <param name="Address">
-/// The IP address or socket to connect to. It is a host name until that is resolved, and behind a web proxy.
+/// The IP address or socket to connect to. It is a host name while that name is not resolved yet, and also if a web proxy is
+/// used, which resolves the name itself.
 /// </param>
 /// <param name="ServerName">The name that the member's certificate must contain.</param>
 /// <param name="Priority">

@@ -136,7 +136,8 @@ internal sealed class EndpointPool : IDisposable
     {
         long arrival = Endpoint.ChecksEnded;
 
-        // A call with a short deadline must have time left for the next endpoint.
+        // Wait for a connecting endpoint for at most a quarter of the call's remaining time, so that a call with a short deadline
+        // still has time to try the next one.
         TimeSpan headStart = deadline.Left / 4 is { } share && share < _options.AttemptDelay ? share : _options.AttemptDelay;
         while (true)
         {

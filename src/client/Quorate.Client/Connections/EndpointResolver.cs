@@ -17,7 +17,10 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     public IReadOnlyList<EndpointAddress> Parse(IEnumerable<string> endpoints) => options.DiscoveryDomain is not null ? [s_domain]
         : [.. endpoints.Where(endpoint => !string.IsNullOrWhiteSpace(endpoint)).Select(endpoint => Parse(endpoint, priority: 0))];
 
-    /// <summary>Whether the client has to resolve the address. A web proxy resolves the names behind it.</summary>
+    /// <summary>
+    /// Whether the address is a name that the client has to resolve. A host name that is reached through a web proxy is not,
+    /// because the proxy resolves it.
+    /// </summary>
     public bool IsName(EndpointAddress address) =>
         address == s_domain || (address.Address is DnsEndPoint name && options.Proxies?.For(name.Host, name.Port) is null);
 

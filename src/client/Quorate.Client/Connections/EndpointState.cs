@@ -6,10 +6,13 @@ internal enum EndpointState
     /// <summary>No call has needed the endpoint yet.</summary>
     Idle,
 
-    /// <summary>The member has yet to respond: the connection is new, or it has fallen quiet. It gets no calls.</summary>
+    /// <summary>
+    /// A health check is waiting for the member's response, because the connection is new or has received nothing lately. The
+    /// endpoint gets no calls meanwhile.
+    /// </summary>
     Connecting,
 
-    /// <summary>The member responds and serves.</summary>
+    /// <summary>The member has passed its health check or served a call, so the endpoint gets new calls.</summary>
     Ready,
 
     /// <summary>

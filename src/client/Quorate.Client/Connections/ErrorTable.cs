@@ -4,7 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// Classifies all errors of calls and streams. The text decides first, because etcd's proxy replaces most codes with UNKNOWN.
+/// Maps each error of a call or stream to its <c>ErrorTraits</c>. The text is examined before the status code, because etcd's
+/// proxy replaces most codes with UNKNOWN.
 /// </summary>
 internal static class ErrorTable
 {

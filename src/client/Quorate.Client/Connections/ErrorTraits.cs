@@ -21,10 +21,10 @@ internal enum ErrorTraits
     /// <summary>A call that is safe to repeat is retried at once, at another member if possible.</summary>
     Retryable = (1 << 3) | Transient,
 
-    /// <summary>A watch continues on a new stream.</summary>
+    /// <summary>A watch whose stream fails with this error is resumed on a new stream, instead of failing.</summary>
     Resumable = 1 << 4,
 
-    /// <summary>The member, or the network path to it, has failed.</summary>
+    /// <summary>The member, or the network path to it, has failed. Reads are retried, and watches are resumed.</summary>
     Outage = Retryable | Resumable,
 
     /// <summary>This member serves no such call, but another one may.</summary>
@@ -36,7 +36,7 @@ internal enum ErrorTraits
     /// <summary>The user lacks a permission.</summary>
     Denied = (1 << 7) | Refused,
 
-    /// <summary>The user's limit or the member's memory is used up.</summary>
+    /// <summary>The request was refused because a configured limit is reached, or the member lacks memory.</summary>
     Shortage = (1 << 8) | Refused,
 
     /// <summary>A request or a response exceeds the size limit of one side.</summary>

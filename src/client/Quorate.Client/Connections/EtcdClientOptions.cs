@@ -14,7 +14,8 @@ namespace Quorate.Client;
 public sealed record EtcdClientOptions
 {
     /// <summary>
-    /// The list of endpoints if none was set. It distinguishes this case from an empty list that somebody has set.
+    /// The value of <c>Endpoints</c> until it is set. It is compared by reference, because unset endpoints mean the default,
+    /// whereas an empty list that was set is an error.
     /// </summary>
     private static readonly IReadOnlyList<string> s_unset = new List<string>().AsReadOnly();
 
@@ -42,7 +43,9 @@ public sealed record EtcdClientOptions
     /// <summary>The name of the cluster if the domain has several. It is appended to the names of the SRV services.</summary>
     public string DiscoveryService { get; init; } = "";
 
-    /// <summary>The interval at which host names and SRV records are resolved again, in addition to each dial.</summary>
+    /// <summary>
+    /// The interval at which host names and SRV records are resolved again. They are also resolved before each new connection.
+    /// </summary>
     public TimeSpan AddressRefresh { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -70,7 +73,8 @@ public sealed record EtcdClientOptions
     public bool WaitsForMember { get; init; }
 
     /// <summary>
-    /// Serializable reads never return an older state than an earlier answer. If a member is behind, the client asks another one.
+    /// If true, a serializable read never returns an older revision than this client has already seen. If a member is behind, the
+    /// client asks another one.
     /// </summary>
     public bool NeverReadsBackwards { get; init; }
 
@@ -162,7 +166,10 @@ public sealed record EtcdClientOptions
     /// </summary>
     internal TimeProvider NetworkTime => Transport is null ? TimeProvider.System : TimeProvider;
 
-    /// <summary>The time for deadlines of calls. gRPC uses the clock of the system, not <see cref="TimeProvider"/>.</summary>
+    /// <summary>
+    /// The current time from which the deadlines of calls are computed. It does not come from <see cref="TimeProvider"/>, because
+    /// gRPC compares deadlines with the system's clock.
+    /// </summary>
     internal DateTime UtcNow => Transport?.UtcNow ?? DateTime.UtcNow;
 
     /// <summary>The maximum size of an answer in bytes; null for no limit.</summary>

@@ -8,7 +8,8 @@ namespace Quorate.Client.Connections;
 
 /// <summary>
 /// TLS options whose certificates come from files. This client reads the files again for each connection. Other libraries can use
-/// the options too. They also get renewed certificates, unless the file has intermediate certificates.
+/// the options too. They pick up a renewed client certificate as well, unless its file also has intermediate certificates; then
+/// they keep the one that was read first.
 /// </summary>
 internal sealed class FileTlsOptions : SslClientAuthenticationOptions
 {
@@ -47,7 +48,9 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     public static FileTlsOptions Of(ClientProfile profile) =>
         new(new TlsClient(profile.Trust, profile) { AlternativeName = Identity.AnyMember });
 
-    /// <summary>Creates the options for a holder of the cluster secret.</summary>
+    /// <summary>
+    /// Creates the options for a program that has the cluster secret, and authenticates with a certificate derived from it.
+    /// </summary>
     public static FileTlsOptions Of(RenewingCertificate own, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13) =>
         new(new TlsClient(own.Trust, own) { AlternativeName = Identity.AnyMember, Protocols = versions });
 

@@ -64,7 +64,10 @@ internal sealed class MemberConnection
 
     public CallInvoker Calls => ClientTelemetry.IsObserved ? _observedCalls : _calls;
 
-    /// <summary>Opens streams. Those that cannot resume, like snapshots, hold the connection until their disposal.</summary>
+    /// <summary>
+    /// The invoker for streaming calls. A server-streaming call, such as a snapshot, cannot resume elsewhere, so it keeps this
+    /// connection open until the call is disposed.
+    /// </summary>
     public CallInvoker Streams => Calls.Intercept(new HoldingInterceptor(this));
 
     /// <summary>The timestamp at which the member last sent something.</summary>
@@ -85,12 +88,15 @@ internal sealed class MemberConnection
 
     public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
 
-    /// <summary>Returns an invoker whose calls pass the user's interceptors, and then this one.</summary>
+    /// <summary>Returns an invoker whose calls pass the user's interceptors, and then <paramref name="innermost"/>.</summary>
     public CallInvoker Through(Interceptor innermost) => _bareCalls.Intercept([.. _options.Interceptors, innermost]);
 
     public void Heard() => Volatile.Write(ref _heardAt, _options.NetworkTime.GetTimestamp());
 
-    /// <summary>Keeps the connection open until <see cref="Release"/>. Returns false if it is retired.</summary>
+    /// <summary>
+    /// Keeps the connection open until <see cref="Release"/>. Returns false if it is retired, which means that it takes no new
+    /// calls and the caller must choose another one.
+    /// </summary>
     public bool TryHold()
     {
         Interlocked.Increment(ref _holders);
@@ -126,7 +132,7 @@ internal sealed class MemberConnection
     /// operating system accepts connections for a hung process, and a load balancer for a dead one. Any gRPC response does prove
     /// it, even the error that the health service is unknown.
     /// </summary>
-    /// <param name="previous">The HTTP/2 error for which the check is repeated.</param>
+    /// <param name="previous">The HTTP/2 error of the first attempt, if this is the second; otherwise null.</param>
     /// <returns>Why the member does not serve; null if it does.</returns>
     /// <exception cref="NoConnectionException">There was no response.</exception>
     public async Task<string?> CheckHealthAsync(TimeSpan limit, RpcException? previous = null)

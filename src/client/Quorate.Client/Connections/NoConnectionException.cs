@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.Client.Connections;
 
-/// <summary>Why an endpoint has no ready connection.</summary>
+/// <summary>The error that says why no usable connection to an endpoint could be made or kept.</summary>
 internal sealed class NoConnectionException(string message, Exception? cause = null) : IOException(message, cause)
 {
     /// <inheritdoc cref="EndpointSecurity.Refusal"/>

@@ -7,7 +7,10 @@ namespace Quorate.Client.Leasing;
 /// nothing waits for them. So a callback that throws or blocks cannot delay another signal or keep a lock from being released.
 /// </summary>
 /// <param name="urgent">Runs the callbacks after a loss; null to use the thread pool, as after a normal end.</param>
-/// <param name="checkExpiry">Raises the signal if its time has come, so that no reader depends on a timer.</param>
+/// <param name="checkExpiry">
+/// Raises the signal if the lease has expired. It is called whenever the signal is read, so that a late timer cannot make an
+/// expired lease look alive.
+/// </param>
 internal sealed class EndSignal(ClientLog log, ThreadTimeProvider? urgent, Action checkExpiry)
 {
     private static readonly TimeSpan s_threadStartLimit = TimeSpan.FromSeconds(1);
@@ -28,10 +31,14 @@ internal sealed class EndSignal(ClientLog log, ThreadTimeProvider? urgent, Actio
         }
     }
 
-    /// <summary>The end was unexpected. It is true from the moment at which a loss cancels the token.</summary>
+    /// <summary>
+    /// Whether the session or lock was lost, rather than ended by its owner. When this is true, the token is already cancelled.
+    /// </summary>
     public bool IsLoss => CatchUp();
 
-    /// <summary>Creates a signal that is raised with this one, until it is detached.</summary>
+    /// <summary>
+    /// Creates a signal that is also raised when this one is, as a lock ends with its session. <c>Detach</c> ends that link.
+    /// </summary>
     public EndSignal CreateDependent()
     {
         lock (_lock)

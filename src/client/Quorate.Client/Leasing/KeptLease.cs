@@ -3,7 +3,7 @@ using Quorate.Client.Telemetry;
 
 namespace Quorate.Client.Leasing;
 
-/// <summary>A lease that a <see cref="LeaseKeeper"/> renews. The lock of the keeper guards its times.</summary>
+/// <summary>A lease that a <see cref="LeaseKeeper"/> renews. Its renewal timestamps are guarded by the keeper's lock.</summary>
 /// <remarks>
 /// <para>
 /// The holder of a lock must learn of the loss of its lease before the cluster can give the lock to another process. The leader
@@ -50,8 +50,8 @@ internal sealed class KeptLease : IDisposable
     }
 
     /// <summary>
-    /// Raised when the stream of renewals has failed. The cluster may have been restored from a snapshot before the next stream
-    /// opens.
+    /// Raised when the stream of renewals has failed. The cluster may be restored from a snapshot before the next stream opens,
+    /// so the session then checks whether lock keys that it had deleted are back.
     /// </summary>
     public event Action? Interrupted;
 
@@ -68,7 +68,10 @@ internal sealed class KeptLease : IDisposable
     /// <summary>The time between two renewals.</summary>
     public TimeSpan Interval => Ttl / Options.RenewalsPerTtl;
 
-    /// <summary>How often <see cref="Interrupted"/> was raised.</summary>
+    /// <summary>
+    /// How often <see cref="Interrupted"/> was raised. Comparing two readings shows whether the renewals were interrupted in
+    /// between.
+    /// </summary>
     public int Interruptions => Volatile.Read(ref _interruptions);
 
     /// <summary>Raised when the lease has ended or may end soon.</summary>
@@ -89,7 +92,10 @@ internal sealed class KeptLease : IDisposable
     /// </summary>
     public ConcurrentDictionary<EtcdBytes, bool> RetiredKeys { get; } = new(concurrencyLevel: 1, capacity: 1);
 
-    /// <summary>The lock keys that were deleted, each with the prefix of its namespace, and their creation revisions.</summary>
+    /// <summary>
+    /// The lock keys that this lease has released, with their namespace prefixes, and the creation revision that each had. They
+    /// are remembered so that a key which a restore brings back can be recognised and deleted.
+    /// </summary>
     public Dictionary<EtcdBytes, long> ReleasedKeys { get; } = [];
 
     /// <summary>The time to live after a renewal.</summary>
@@ -101,7 +107,7 @@ internal sealed class KeptLease : IDisposable
     /// </summary>
     public long RenewedAt { get; private set; }
 
-    /// <summary>The timestamp of the request that has no answer yet; null if there is none.</summary>
+    /// <summary>The timestamp at which the renewal that has no response yet was sent; null if there is none.</summary>
     public long? AskedAt { get; set; }
 
     public void Renew(TimeSpan ttl)

@@ -56,7 +56,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// The time until the next renewal; zero while an answer is missing. Test clusters use it to advance the time.
+    /// The time until the next renewal of any lease; zero while a renewal awaits its response. <c>EtcdTestCluster</c> advances
+    /// its clock by at most this much at a time, so that no session misses a renewal.
     /// </summary>
     public TimeSpan UntilRenewal
     {
@@ -107,8 +108,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Tries until a member answers or the client is disposed, however long that takes. A lease does not expire while the
-    /// cluster is down: after a restart, the members give every lease its full time again.
+    /// Repeats the revocation until a member answers or the client is disposed, however long that takes. A lease does not expire
+    /// while the cluster is down: after a restart, the members give every lease its full time again.
     /// </summary>
     private async Task RevokeAsync(KeptLease lease)
     {
@@ -259,7 +260,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Discards the requests of an earlier stream. They will not be answered, so they are sent again immediately.
+    /// Forgets the renewals that were in flight on an earlier stream. They will never be answered, so their leases become due
+    /// again and are renewed on the new stream.
     /// </summary>
     private void DiscardRequests()
     {
@@ -272,7 +274,10 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         }
     }
 
-    /// <summary>Returns false if the lease was already removed.</summary>
+    /// <summary>
+    /// Stops renewing a lease, and signals its loss if <paramref name="isLoss"/> is true. Returns false if the lease was already
+    /// removed.
+    /// </summary>
     private bool Remove(KeptLease lease, bool isLoss = false)
     {
         lock (_lock)

@@ -2,7 +2,8 @@ namespace Quorate.Client.Leasing;
 
 /// <summary>
 /// Lets the tasks of one session take turns. For the cluster, a lock belongs to a session, so it would give the same lock to
-/// every task of that session. The first task to ask has the turn for a name. The others wait in the order in which they came.
+/// every task of that session. Only the task that has the turn for a lock name may compete for that lock in the cluster. The
+/// first task to ask gets the turn. The others wait in the order in which they came.
 /// </summary>
 internal sealed class LocalLockQueue
 {
@@ -11,7 +12,7 @@ internal sealed class LocalLockQueue
     /// <summary>The waiting tasks for each name that somebody uses. A list is created when a second task comes.</summary>
     private readonly Dictionary<EtcdBytes, LinkedList<TaskCompletionSource>?> _waiting = [];
 
-    /// <summary>Takes the turn if no task has it.</summary>
+    /// <summary>Takes the turn for a lock name without waiting. Returns false if another task has it.</summary>
     public bool TryEnter(EtcdBytes name)
     {
         lock (_lock)
@@ -20,7 +21,7 @@ internal sealed class LocalLockQueue
         }
     }
 
-    /// <summary>Waits for the turn.</summary>
+    /// <summary>Waits until the earlier tasks have given up the turn for a lock name, and takes it.</summary>
     public async Task WaitAsync(EtcdBytes name, CancellationToken cancellation)
     {
         var turn = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -10,8 +10,8 @@ internal sealed record RenewalOptions
 
     /// <summary>
     /// The fraction of its time to live after which a lease counts as lost if it was not renewed. During the remaining time the
-    /// cluster still keeps its keys, so holders can stop their work before their successors start. With null, the keeper tries
-    /// until a member reports that the lease is gone.
+    /// cluster still keeps its keys, so holders can stop their work before their successors start. With null, the lease never
+    /// counts as lost by time, and the keeper tries to renew it until a member reports that the lease is gone.
     /// </summary>
     public double? TrustedPart { get; init; } = 0.8;
 

@@ -9,7 +9,7 @@ internal sealed class ThreadTimeProvider : TimeProvider
 {
     private static readonly TimeSpan s_idleLifetime = TimeSpan.FromSeconds(20);
 
-    /// <summary>The timers that are set. Its monitor guards all state.</summary>
+    /// <summary>The pending timers, ordered by their due times. Locking this set guards all fields of the class.</summary>
     private readonly SortedSet<Timer> _timers =
         new(Comparer<Timer>.Create((one, other) => (one.Due, one.Number).CompareTo((other.Due, other.Number))));
 

@@ -6,9 +6,9 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Finds out the state of all members of a client's cluster. It asks both at the members' advertised client URLs and at the
-/// client's endpoints, because either may be unreachable from here. It remembers the list of members, so it still finds the
-/// cluster after the members at those endpoints were removed.
+/// Finds out the state of all members of a client's cluster. It sends its requests both to the members' advertised client URLs
+/// and to the client's endpoints, because either may be unreachable from here. It remembers the list of members, so it still
+/// finds the cluster after the members at those endpoints were removed.
 /// </summary>
 internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposable
 {

@@ -6,14 +6,17 @@ using Quorate.Client.Connections;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Makes calls at chosen URLs, with the TLS options and the token of a client. It does not log in at each of them: learners and
-/// members without a leader cannot serve a login.
+/// Calls specific members by their URLs, with the TLS options and the token of a client. By default it does not log in at each
+/// URL, because learners and members without a leader cannot serve a login.
 /// </summary>
 internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
 {
     private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
 
-    /// <summary>Whether to log in at a URL that refuses the client's token. The client's own endpoints may be gone.</summary>
+    /// <summary>
+    /// Whether to log in at a URL that refuses the client's token. A member that has started from a snapshot does not know
+    /// earlier tokens, and the client's own endpoints may no longer be there to issue a new one.
+    /// </summary>
     public bool LogsIn { get; init; }
 
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
@@ -24,7 +27,7 @@ internal sealed class DirectCalls(ClusterConnection client) : IAsyncDisposable
 
     /// <summary>Makes a call once. It is not repeated after it may have arrived.</summary>
     /// <param name="url">Null for any of the client's own endpoints.</param>
-    /// <param name="address">The address of the URL's host name to call; null for any.</param>
+    /// <param name="address">Which IP address to call if the URL's host name has several; null for any.</param>
     /// <exception cref="EtcdException">The member has refused the call, or gives no answer.</exception>
     public async Task<T> CallAsync<T>(string? url, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         CancellationToken cancellation, IPAddress? address = null)

@@ -14,7 +14,10 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 {
     private readonly EndpointResolver _resolver = new(client.Options);
 
-    /// <summary>Looks at the cluster. The verdict has a concern for each endpoint that does not lead to it.</summary>
+    /// <summary>
+    /// Asks all members for their state, and adds a concern to the resulting verdict for each of the client's endpoints that
+    /// leads to another cluster or does not respond.
+    /// </summary>
     public static async Task<ClusterObservation> LookAsync(ClusterConnection client, CancellationToken cancellation)
     {
         await using var observer = new ClusterObserver(client);
@@ -164,7 +167,10 @@ internal sealed class EndpointAudit(ClusterConnection client, DirectCalls direct
 
         public IReadOnlyList<Member> Members { get; init; } = [];
 
-        /// <summary>The id of the cluster's lineage; 0 if the member does not report it.</summary>
+        /// <summary>
+        /// The id of the cluster's lineage, which tells apart two clusters with the same cluster id; 0 if the member does not
+        /// report it.
+        /// </summary>
         public ulong History { get; init; }
 
         public string? Failure { get; init; }

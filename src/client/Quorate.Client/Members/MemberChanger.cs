@@ -44,11 +44,15 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private ClusterVerdict Verdict => _look.Verdict;
 
     /// <summary>
-    /// Whether the existence of a leader, and the set of members that are up, have not changed for <c>s_patience</c>.
+    /// Whether the existence of a leader, and the set of members that are up, have not changed for <c>s_patience</c>. A failure
+    /// that is seen then is taken as real, and not as a passing one.
     /// </summary>
     private bool IsLasting => time.GetElapsedTime(_unchangedSince) >= s_patience;
 
-    /// <summary>Whether a refusal has changed nothing, and ends when members have started, connected or caught up.</summary>
+    /// <summary>
+    /// Whether the cluster refused a change of membership only because members have not yet started, connected or caught up. Such
+    /// a request had no effect, and can be repeated later.
+    /// </summary>
     public static bool IsNotReady(EtcdException error) =>
         error.Kind is EtcdErrorKind.UnhealthyCluster or EtcdErrorKind.NotEnoughStartedMembers or EtcdErrorKind.LearnerNotReady;
 
@@ -61,7 +65,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             .ConfigureAwait(false);
     }
 
-    /// <summary>Whether the cluster has changed since the last look, for example because the step is done already.</summary>
+    /// <summary>
+    /// Whether an error shows that the cluster has changed since its state was last read, for example because the step is done
+    /// already. The caller then reads the state again instead of failing.
+    /// </summary>
     private static bool IsOutdated(EtcdException error) => error.Kind is EtcdErrorKind.MemberNotFound
         or EtcdErrorKind.MemberNotLearner or EtcdErrorKind.PeerUrlsExist or EtcdErrorKind.MemberExists or EtcdErrorKind.NotLeader
         or EtcdErrorKind.BadLeaderTransferee;
@@ -133,7 +140,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private async Task StepAsync()
     {
-        // Without a leader, the list of members may be outdated.
+        // Without a leader, the list of members may be outdated, so no step is taken.
         if (!Verdict.HasLeader)
         {
             Wait($"the cluster {Verdict.Summary}");
@@ -189,11 +196,11 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Finds out whether the other members also miss the old one, and returns true once they have done so for long enough. Go
-    /// etcd reveals the state of its connections in only one way: it refuses to add a member while too few voters are connected.
-    /// So this method tries to add the learner. If that succeeds, the old member can stay until the end. If the learner cannot be
-    /// added yet, the request names the leader's own peer URLs. etcd refuses such duplicates, but only after it has checked the
-    /// connections, so this probe changes nothing (spec 03 §3.2).
+    /// Finds out whether the other members have also lost their connections to the old one, and returns true once that has lasted
+    /// for <c>s_patience</c>. Go etcd reveals the state of its connections in only one way: it refuses to add a member while too
+    /// few voters are connected. So this method tries to add the learner. If that succeeds, the old member can stay until the
+    /// end. If the learner cannot be added yet, the request names the leader's own peer URLs. etcd refuses such duplicates, but
+    /// only after it has checked the connections, so this probe changes nothing (spec 03 §3.2).
     /// </summary>
     private async Task<bool> KeepsRefusingToAddAsync(MemberObservation old, bool canAdd)
     {
@@ -285,7 +292,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         return false;
     }
 
-    /// <summary>Takes the old member out after its successor has become a voter.</summary>
+    /// <summary>
+    /// Removes the old member after its successor has become a voter and has caught up. If the old member is the leader, it first
+    /// transfers the leadership to the successor.
+    /// </summary>
     private async Task RetireAsync(MemberObservation old, MemberObservation successor)
     {
         // While another voter is down, keep the old member if it is up or if the quorum would be lost without it. Tolerating a
@@ -342,7 +352,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private void Wait(string reason) => Report(new(MemberChangeStep.Waiting, $"Waiting: {reason}"));
 
-    /// <summary>Reports progress that has changed. A lag changes all the time, so it is reported at most every 6 s.</summary>
+    /// <summary>
+    /// Passes a report to the caller, unless it equals the previous one. A learner's lag changes all the time, so consecutive
+    /// reports of it are at least 6 s apart.
+    /// </summary>
     private void Report(MemberChangeProgress report)
     {
         bool isSame = report.Text == _reported?.Text && report.Addition == _reported.Addition;

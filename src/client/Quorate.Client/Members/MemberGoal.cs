@@ -13,7 +13,7 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
     /// <summary>The name of the new member; null if the old one was given by its id and is gone.</summary>
     public string? Name { get; private set; } = string.IsNullOrEmpty(newName) ? null : newName;
 
-    /// <summary>The peer URLs of the new member; empty if it adds itself.</summary>
+    /// <summary>The peer URLs of the new member; empty if it will add itself, by starting with <c>etcd --join</c>.</summary>
     public IReadOnlyList<string> PeerUrls { get; set; } = [.. newPeerUrls.Select(url => url.Trim())];
 
     public bool IsResolved { get; private set; }
@@ -26,10 +26,16 @@ internal sealed class MemberGoal(string? oldMember, string? newName, IEnumerable
     public MemberObservation? NewIn(ClusterVerdict cluster) => cluster.Members.FirstOrDefault(member => member.Id != _oldId
         && (PeerUrls.Count > 0 ? IsAtNewUrls(member.PeerUrls) : member.Name == Name));
 
-    /// <summary>Whether the new member can be in the cluster beside the old one.</summary>
+    /// <summary>
+    /// Whether the new member can be added while the old one is still in the cluster. That needs different peer URLs or, if no
+    /// URLs were given, a different name.
+    /// </summary>
     public bool FitsBeside(MemberObservation old) => PeerUrls.Count > 0 ? !IsAtNewUrls(old.PeerUrls) : old.Name != Name;
 
-    /// <summary>Decides which member is the old one. Ids are never used again, so no later member can be taken for it.</summary>
+    /// <summary>
+    /// Checks the arguments against the current members, and remembers the old member's id. Ids are never used again, so a later
+    /// member with the same name cannot be mistaken for it.
+    /// </summary>
     /// <exception cref="ArgumentException">The goal does not fit the members.</exception>
     public void Resolve(ClusterVerdict cluster)
     {

@@ -3,7 +3,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Client;
 
-/// <summary>A member of a cluster. Two are equal if their values are, the URLs included.</summary>
+/// <summary>A member of a cluster. Equality compares all properties, and the lists of URLs by their contents.</summary>
 public sealed record MemberInfo(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls,
     bool IsLearner)
 {

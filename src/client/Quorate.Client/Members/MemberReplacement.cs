@@ -5,8 +5,9 @@ namespace Quorate.Client.Members;
 public sealed record MemberReplacement(string Member)
 {
     /// <summary>
-    /// The peer URLs of the new member. They are needed if the old member runs and the name stays, and for Go etcd. Without them,
-    /// the new member adds itself with <c>etcd --join</c>. To keep the old member's URLs, give its id as <see cref="Member"/>.
+    /// The peer URLs of the new member. They are needed if the old member is still running and the new one takes its name, and
+    /// also if the new member is Go etcd. Without them, the new member adds itself with <c>etcd --join</c>. To keep the old
+    /// member's URLs, give its id as <see cref="Member"/>.
     /// </summary>
     public IReadOnlyList<string> NewPeerUrls { get; init; } = [];
 

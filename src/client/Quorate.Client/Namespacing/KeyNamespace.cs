@@ -96,7 +96,8 @@ internal sealed class KeyNamespace(ByteString prefix)
                 Enter(transaction);
                 break;
             case WatchRequest { CreateRequest: { } watch }:
-                // A watch without a key watches the key with the single byte 0 (spec 02 §7.1).
+                // etcd treats an empty key in a watch as the key with the single byte 0 (spec 02 §7.1). Substitute that key here,
+                // because an empty one would get no prefix and so lie outside the namespace.
                 watch.Key = WithPrefix(watch.Key.IsEmpty ? s_zero : watch.Key);
                 watch.RangeEnd = End(watch.RangeEnd);
                 break;
@@ -180,6 +181,9 @@ internal sealed class KeyNamespace(ByteString prefix)
     private ByteString WithoutPrefix(ByteString key) =>
         key.Span.StartsWith(prefix.Span) ? UnsafeByteOperations.UnsafeWrap(key.Memory[prefix.Length..]) : key;
 
-    /// <summary>Converts the end of a range. A range without an end stops at the end of the namespace.</summary>
+    /// <summary>
+    /// Adds the prefix to the end of a range. The single byte 0, which means "up to the last key", becomes the end of the
+    /// namespace.
+    /// </summary>
     private ByteString End(ByteString end) => end.Span is [0] ? _end : WithPrefix(end);
 }

@@ -14,8 +14,8 @@ public sealed record MemberStatus(ulong MemberId, ulong ClusterId, string Versio
     public bool IsLeader => LeaderId == MemberId;
 
     /// <summary>
-    /// What an operator should know although the member is healthy, such as the progress of a database that it sends. Go etcd
-    /// reports none.
+    /// What an operator should know although the member is healthy, such as its progress in sending its database to another
+    /// member. Go etcd reports none.
     /// </summary>
     public IReadOnlyList<string> Notices { get; init; } = [];
 }

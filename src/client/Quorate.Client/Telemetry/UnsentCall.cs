@@ -3,7 +3,10 @@ using Grpc.Core.Interceptors;
 
 namespace Quorate.Client.Telemetry;
 
-/// <summary>Shows a unary call that has found no connection in the traces and metrics, under the name of its method.</summary>
+/// <summary>
+/// Records a unary call that found no connection in the traces and metrics. Such a call never reaches the telemetry interceptor,
+/// so it is started once more on this invoker, which sends nothing and fails with the original error.
+/// </summary>
 internal sealed class UnsentCall(RpcException error) : CallInvoker
 {
     /// <param name="start">Starts the call. It reaches no member.</param>

@@ -25,11 +25,12 @@ internal sealed class MemberWatch(SharedWatchStream stream, WatchSubscription? o
 
     public long Id { get; set; }
 
-    /// <summary>The first revision that the member sends; 0 until the watch is confirmed.</summary>
+    /// <summary>The first revision for which the member sends events; 0 until the watch is confirmed.</summary>
     public long Start { get; set; }
 
     /// <summary>
     /// The position of this watch's confirmation among all confirmations on its stream, counted from 1; 0 until it is confirmed.
+    /// It shows whether the watch already existed when a progress report arrived.
     /// </summary>
     public long Number { get; set; }
 

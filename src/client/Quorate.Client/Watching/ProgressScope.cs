@@ -26,7 +26,7 @@ internal static class ProgressScope
         return new WatchRequest { ProgressRequest = WatchProgressRequest.Parser.ParseFrom(bytes.ToArray()) };
     }
 
-    /// <summary>Returns no ids if the request is meant for the whole stream.</summary>
+    /// <summary>Returns the ids of the watches that a progress request names; none if it is meant for the whole stream.</summary>
     public static IEnumerable<long> IdsOf(WatchProgressRequest request)
     {
         using var input = new CodedInputStream(request.ToByteArray());

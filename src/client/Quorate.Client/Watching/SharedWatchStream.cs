@@ -13,10 +13,13 @@ namespace Quorate.Client.Watching;
 /// </summary>
 internal sealed class SharedWatchStream
 {
-    /// <summary>The watch id in the response to a progress request.</summary>
+    /// <summary>The watch id of a progress report that is for the whole stream, and not for one watch.</summary>
     public const long AllWatches = -1;
 
-    /// <summary>The number of groups among which the watches are divided to find one whose messages are too large.</summary>
+    /// <summary>
+    /// After a stream has failed on an oversized message, its watches are spread over this many new streams, to narrow down which
+    /// watch the message was for.
+    /// </summary>
     private const int SearchGroups = 8;
 
     /// <summary>
@@ -72,7 +75,10 @@ internal sealed class SharedWatchStream
 
     public int Count { get; private set; }
 
-    /// <summary>Whether the member has left a progress request unanswered, and has sent no progress report since.</summary>
+    /// <summary>
+    /// Whether the member has left a progress request unanswered, and has sent no progress report since. New watches then prefer
+    /// another stream.
+    /// </summary>
     public bool IsOverdue { get; private set; }
 
     /// <summary>
@@ -112,7 +118,10 @@ internal sealed class SharedWatchStream
         return watch;
     }
 
-    /// <summary>Cancels a watch. Returns the header of the latest progress report that holds for it, if any.</summary>
+    /// <summary>
+    /// Cancels a watch. Returns the header of the latest progress report that is valid for it, after whose revision it can
+    /// resume; null if there is none.
+    /// </summary>
     public ResponseHeader? Remove(MemberWatch watch)
     {
         bool isSpent = watch.Owner!.IsDisplaced || watch.Owner.Stream != this || IsPaused;
@@ -137,7 +146,7 @@ internal sealed class SharedWatchStream
 
     /// <summary>
     /// Requests a progress report for a watch. etcd's proxy sends none, so there a waiting reader gets a substitute with the
-    /// revision 0.
+    /// revision 0, which tells a cache to check its range with a read instead.
     /// </summary>
     public void RequestProgress(MemberWatch watch)
     {

@@ -59,7 +59,10 @@ internal sealed class StreamProgress(TimeProvider time, Action<WatchRequest> sen
         SendQueued();
     }
 
-    /// <summary>Returns the header of the latest report that holds for the watch; null if there is none.</summary>
+    /// <summary>
+    /// Returns the header of the latest accepted progress report, after whose revision the watch can resume. Returns null if
+    /// there is none, or if the watch was confirmed only after that report arrived.
+    /// </summary>
     public ResponseHeader? ReachedBy(MemberWatch watch) =>
         watch.Number > 0 && watch.Number <= _accepted?.Confirmations ? _accepted.Header : null;
 

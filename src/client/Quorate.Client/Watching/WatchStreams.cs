@@ -34,7 +34,10 @@ internal sealed class WatchStreams(ClusterConnection cluster)
     /// </summary>
     public bool AreMany => _open.Count > 4 * cluster.Endpoints.Count;
 
-    /// <summary>Spaces out the attempts to resume while no member is ready, so many watches cost as little as a few.</summary>
+    /// <summary>
+    /// Waits until a watch may try to resume. While no member is ready, only one watch passes every 25 ms, so the rate of
+    /// attempts during an outage does not grow with the number of watches.
+    /// </summary>
     public async Task AwaitTurnAsync(CancellationToken cancellation)
     {
         await _resuming.WaitAsync(cancellation).ConfigureAwait(false);

@@ -14,7 +14,9 @@ namespace Quorate.Client.Watching;
 internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, WatchPurpose purpose, int failures)
     : Interceptor, IClientStreamWriter<WatchRequest>, IAsyncStreamReader<WatchResponse>
 {
-    /// <summary>The approximate memory of the objects of a response or an event, in bytes.</summary>
+    /// <summary>
+    /// The estimated bytes that the .NET objects of a response, or of one event, need on top of its serialized size.
+    /// </summary>
     private const int Overhead = 200;
 
     /// <summary>
@@ -24,8 +26,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private const int BufferDivisor = 16;
 
     /// <summary>
-    /// How long a successor must exist before it replaces the current watch, unless it delivers events earlier. A member first
-    /// confirms a watch whose start revision is compacted, and cancels it only later; etcd checks for that every 100 ms.
+    /// When a watch is moved, a second one, its successor, is created at the member. This is how long the successor must exist
+    /// before it replaces the current watch, unless it delivers events earlier. A member first confirms a watch whose start
+    /// revision is compacted, and cancels it only later; etcd checks for that every 100 ms.
     /// </summary>
     private static readonly TimeSpan s_trial = TimeSpan.FromSeconds(1);
 
@@ -47,7 +50,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private bool _hasEnded;
     private bool _isDrained;
 
-    /// <summary>The usual <see cref="Group"/> of a watch that has old events to fetch.</summary>
+    /// <summary>
+    /// The <see cref="Group"/> that is shared by watches that start at a given revision or have fallen behind, and so may have
+    /// old events to fetch.
+    /// </summary>
     public static object CatchingUp { get; } = new();
 
     public WatchRoute Route => route;
@@ -68,7 +74,9 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// </summary>
     public bool IsDisplaced { get; private set; }
 
-    /// <summary>Whether the subscription continues one that was displaced.</summary>
+    /// <summary>
+    /// Whether this subscription replaces one that the client itself ended to move the watch to another stream.
+    /// </summary>
     public bool WasDisplaced { get; init; }
 
     /// <summary>
@@ -84,7 +92,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
 
     public long UnreadBytes { get; set; }
 
-    /// <summary>Whether the reader is so far behind that the watch takes no more events.</summary>
+    /// <summary>
+    /// Whether the unread responses exceed a sixteenth of the memory that all watches share. The reader then counts as slow, and
+    /// its watch may be moved to a stream of its own or paused.
+    /// </summary>
     public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
 
     /// <summary>
@@ -93,7 +104,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// </summary>
     public bool NeedsPause => Group is null ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
 
-    /// <summary>The highest revision at which a member has confirmed the watch.</summary>
+    /// <summary>
+    /// The highest revision in a member's confirmation of this watch. A progress report up to that revision may have been made
+    /// before the watch existed.
+    /// </summary>
     public long ConfirmedAt { get; private set; }
 
     /// <summary>
@@ -250,11 +264,18 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     }
 
     /// <summary>
-    /// Moves a watch that has caught up to a stream of settled watches, once its reader has taken everything. A watch that has
-    /// had no events stays in the common catching-up group, unless it was displaced and may occupy a stream of its own.
+    /// Moves a watch that has caught up to the stream of up-to-date watches, once its reader has taken everything. A watch in the
+    /// group <c>CatchingUp</c> that has had no events stays there, unless the client moved it there earlier: it may then occupy a
+    /// stream of its own, which should be freed.
     /// </summary>
-    /// <param name="reached">A recent revision to start at, since that of the last event may be compacted; null to wait.</param>
-    /// <param name="revision">The member's revision. A later start would need a <see cref="Rewind"/>.</param>
+    /// <param name="reached">
+    /// A recent revision up to which the watch has missed nothing. The moved watch starts there, because the revision of its last
+    /// event may be compacted. With null, no such revision is known yet, and the watch is not moved.
+    /// </param>
+    /// <param name="revision">
+    /// The member's current revision. A watch from <c>CatchingUp</c> starts no later, because a future start revision would block
+    /// the progress reports of its new stream.
+    /// </param>
     public void Settle(long? reached, long revision)
     {
         if (reached is not null && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp) && _successor is null)
@@ -277,7 +298,10 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         }
     }
 
-    /// <summary>Takes a watch off its stream. Unless it was the successor, the subscription ends after what is queued.</summary>
+    /// <summary>
+    /// Takes a watch off its stream, and abandons any move in progress. If it is the current watch, and not the successor created
+    /// for a move, the subscription ends once the reader has taken the queued responses.
+    /// </summary>
     public void Lose(MemberWatch? watch, RpcException? failure = null, object? nextGroup = null)
     {
         if (_successor is { IsRemoved: false })
