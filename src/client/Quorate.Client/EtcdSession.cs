@@ -12,10 +12,10 @@ public class EtcdSession : IAsyncDisposable
 {
     private int _isClosed;
 
-    internal EtcdSession(EtcdClient client, KeptLease lease) => (Client, Lease, UnusedKeys) = (client, lease, new(this));
+    internal EtcdSession(EtcdClient client, KeptLease lease) => (Client, Lease, UnusedLockKeys) = (client, lease, new(this));
 
     /// <summary>Creates an instance for mocking.</summary>
-    protected EtcdSession() => (_isClosed, UnusedKeys) = (1, new(this));
+    protected EtcdSession() => (_isClosed, UnusedLockKeys) = (1, new(this));
 
     public virtual EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
 
@@ -36,7 +36,7 @@ public class EtcdSession : IAsyncDisposable
 
     internal KeptLease Lease => field ?? throw MockSupport.NotOverridden(this);
 
-    internal UnusedKeys UnusedKeys { get; }
+    internal UnusedLockKeys UnusedLockKeys { get; }
 
     /// <summary>The lease comes from another session, so it may already have keys.</summary>
     internal bool IsResumed { get; init; }

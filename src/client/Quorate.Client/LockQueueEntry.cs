@@ -166,11 +166,11 @@ internal sealed class LockQueueEntry
         {
             if (await TryDeleteAsync(_key).ConfigureAwait(false))
             {
-                _session.UnusedKeys.Release(Key, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
+                _session.UnusedLockKeys.Release(Key, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
             }
             else
             {
-                _session.UnusedKeys.Retire(Key);
+                _session.UnusedLockKeys.Retire(Key);
             }
         }
 
@@ -273,7 +273,7 @@ internal sealed class LockQueueEntry
         var count = new RangeRequest { Key = _queue.Range.Key, RangeEnd = _queue.Range.End, CountOnly = true };
         while (true)
         {
-            (Key, _lastCreated) = _session.UnusedKeys.Take(usualKey);
+            (Key, _lastCreated) = _session.UnusedLockKeys.Take(usualKey);
             _key = new LeasedKey(_session, Key);
             TxnResponse put = (await _key.PutAsync(value, _ => true, count, _end.Token).ConfigureAwait(false))!;
             if (_key.CreateRevision > _lastCreated || _key.CreateRevision == put.Header.Revision)
@@ -283,7 +283,7 @@ internal sealed class LockQueueEntry
 
             // A restore has brought back the key of an earlier entry. Its revision is too old to be a fencing token, so give up
             // this key's name, and put a new key under another one.
-            _session.UnusedKeys.Retire(Key);
+            _session.UnusedLockKeys.Retire(Key);
         }
     }
 
@@ -300,7 +300,7 @@ internal sealed class LockQueueEntry
 
         IReadOnlyList<EtcdPair> pairs = await Client.GetPrefixAsync(Key, cancellation).ConfigureAwait(false);
         return pairs.Where(pair => pair.Lease == _session.LeaseId && _queue.IsEntry(pair)
-            && !_session.UnusedKeys.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
+            && !_session.UnusedLockKeys.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
     }
 
     /// <summary>

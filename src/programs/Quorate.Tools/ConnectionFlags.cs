@@ -196,7 +196,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         IReadOnlyList<ServiceTarget> targets;
         try
         {
-            targets = await ServiceDiscovery.FindClientsAsync(domain, flags.Get(DiscoverySrvName), CancellationToken.None)
+            targets = await SrvDiscovery.FindClientsAsync(domain, flags.Get(DiscoverySrvName), CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (SocketException error)

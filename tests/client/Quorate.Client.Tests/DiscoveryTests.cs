@@ -18,7 +18,7 @@ public sealed class DiscoveryTests
             ["_etcd-client-ssl._tcp.example.org"] = [(1, 5, 2379, "s1.example.org")],
             ["_etcd-client._tcp.example.org"] = [(20, 0, 2381, "p2.example.org"), (10, 7, 2380, "p1.example.org")],
         });
-        IReadOnlyList<ServiceTarget> found = await ServiceDiscovery.FindClientsAsync("example.org", "", default, server.Lookup);
+        IReadOnlyList<ServiceTarget> found = await SrvDiscovery.FindClientsAsync("example.org", "", default, server.Lookup);
         Assert.Equal(["https://s1.example.org:2379", "http://p1.example.org:2380", "http://p2.example.org:2381"],
             found.Select(target => target.Url));
         Assert.Equal((10, 7), (found[1].Priority, found[1].Weight));
@@ -29,9 +29,9 @@ public sealed class DiscoveryTests
     {
         using var server = new NameServer(new() { ["_etcd-client-blue._tcp.example.org"] = [(0, 0, 1, "b.example.org")] });
         Assert.Equal("http://b.example.org:1",
-            Assert.Single(await ServiceDiscovery.FindClientsAsync("example.org", "blue", default, server.Lookup)).Url);
+            Assert.Single(await SrvDiscovery.FindClientsAsync("example.org", "blue", default, server.Lookup)).Url);
         string reason = (await Assert.ThrowsAsync<SocketException>(() =>
-            ServiceDiscovery.FindClientsAsync("example.org", "green", default, server.Lookup))).Message;
+            SrvDiscovery.FindClientsAsync("example.org", "green", default, server.Lookup))).Message;
         Assert.StartsWith("lookup _etcd-client-ssl-green._tcp.example.org", reason);
         Assert.Contains(" and lookup _etcd-client-green._tcp.example.org", reason);
     }

@@ -29,7 +29,7 @@ internal static class MemberDiscovery
         IReadOnlyList<ServiceTarget> found;
         try
         {
-            found = await ServiceDiscovery.FindClientsAsync(domain, options.ServiceSuffix, CancellationToken.None)
+            found = await SrvDiscovery.FindClientsAsync(domain, options.ServiceSuffix, CancellationToken.None)
                 .ConfigureAwait(false);
         }
         catch (SocketException error)

@@ -19,7 +19,7 @@ namespace Quorate.Client;
 /// retired keys at least every two seconds.
 /// </para>
 /// </summary>
-internal sealed class UnusedKeys(EtcdSession session)
+internal sealed class UnusedLockKeys(EtcdSession session)
 {
     /// <summary>The most released keys to remember. It limits the memory of a session that keeps using new lock names.</summary>
     private const int MaxReleased = 10_000;

@@ -8,7 +8,7 @@ namespace Quorate.Client.Connections;
 /// Finds the members of a cluster by the SRV records of a domain: <c>_etcd-client-ssl._tcp</c> for TLS and
 /// <c>_etcd-client._tcp</c> without (spec 06 §18, 07 §2.2).
 /// </summary>
-internal static class ServiceDiscovery
+internal static class SrvDiscovery
 {
     private static readonly (string Name, bool IsSecure)[] s_services = [("etcd-client-ssl", true), ("etcd-client", false)];
 
