@@ -2,18 +2,12 @@ namespace Quorate.Raft;
 
 /// <summary>Configuration changes. They take effect when they are applied, not when they are appended (spec 08 §12.1).</summary>
 /// <remarks>
-/// <para>
 /// Members apply a change at different times, so they may count majorities in different configurations. That is safe as long as
 /// these configurations are at most one change apart, because any majority before a change overlaps any majority after it. Two
-/// rules limit the distance. A leader appends a change only when it has applied all earlier ones, so the append that carries a
-/// change also reports the previous one as committed. And a member does not campaign while it knows of a committed change that it
-/// has not applied. Without these rules, a candidate that is two changes behind could win with a majority that has no member in
-/// common with the current one, and there would be two leaders.
-/// </para>
-/// <para>
-/// The second rule depends on the stored commit index. A crash that keeps the entries of an unacknowledged write but loses its
-/// commit index can therefore leave a member two changes behind without its knowing.
-/// </para>
+/// rules limit the distance. A leader appends a change only when it has applied all earlier ones, so all changes in a log but the
+/// last are committed. And a member campaigns only when it has applied these, and any other change that it knows to be committed.
+/// Without these rules, a candidate that is two changes behind could win with a majority that has no member in common with the
+/// current one, and there would be two leaders.
 /// </remarks>
 public sealed partial class RaftNode
 {

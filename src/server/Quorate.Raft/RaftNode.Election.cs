@@ -71,6 +71,11 @@ public sealed partial class RaftNode
             return;
         }
 
+        if (!_options.DisableConfChangeValidation)
+        {
+            _log.CommitChangesBeforeLast();
+        }
+
         for (ulong index = Math.Max(_log.Applied + 1, _log.FirstIndex); index <= _log.Committed; index++)
         {
             if (_log[index].Type != EntryType.Normal)

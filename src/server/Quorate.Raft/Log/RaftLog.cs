@@ -194,6 +194,18 @@ public sealed class RaftLog
         }
     }
 
+    /// <summary>
+    /// Commits all configuration changes in the log but the last. A leader appends a change only when it has applied all earlier
+    /// ones, so the last change proves that they are committed, even if a crash has lost the commit index that came with it.
+    /// </summary>
+    internal void CommitChangesBeforeLast()
+    {
+        if (_changes is [.., ulong previous, _])
+        {
+            CommitTo(previous);
+        }
+    }
+
     private RaftFatalException MissingEntries(ulong committed) =>
         new($"tocommit({committed}) is out of range [lastIndex({LastIndex})]. Was the raft log corrupted, truncated, or lost?")
         {
