@@ -104,6 +104,11 @@ internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyLi
             }
         }
 
+        if ((lowest, highest) is ("TLS1.3", "TLS1.2"))
+        {
+            throw new CommandException(ExitCodes.Error, "min version (TLS1.3) is greater than max version (TLS1.2)");
+        }
+
         return (lowest == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
             | (highest == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
     }
