@@ -27,6 +27,14 @@ internal static class VisibleText
         bool mayJoin = false;
         for (int index = 0, length; index < text.Length; index += length)
         {
+            // Most text is printable ASCII, and the JSON of a long list has many megabytes of it.
+            if (text[index] is >= ' ' and <= '~')
+            {
+                length = text.AsSpan(index).IndexOfAnyExceptInRange(' ', '~') is >= 0 and int run ? run : text.Length - index;
+                mayJoin = false;
+                continue;
+            }
+
             _ = Rune.DecodeFromUtf16(text.AsSpan(index), out Rune letter, out length);
             bool isInvisible = IsInvisible(letter);
 
