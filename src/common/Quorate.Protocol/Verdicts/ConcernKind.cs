@@ -36,7 +36,7 @@ public enum ConcernKind
     /// <summary>The disk of a member has less than 256 MiB of free space.</summary>
     DiskLow,
 
-    /// <summary>A member reports something of a kind that only a later release knows.</summary>
+    /// <summary>A member gives advice that has no kind of its own, or one that only a later release knows.</summary>
     Other,
 
     /// <summary>Members differ in a setting that should be the same on all, such as automatic compaction.</summary>

@@ -94,7 +94,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> s
     private static bool IsSocketFailure(Exception error) => error is SocketException or TimeoutException or OutOfMemoryException;
 
     /// <summary>
-    /// Enables TCP keepalive, so that both sides notice within 30 seconds if the other host has disappeared. Otherwise a side
+    /// Enables TCP keepalive, so that both sides notice within about a minute if the other host has disappeared. Otherwise a side
     /// that only receives would wait forever.
     /// </summary>
     private static void Prepare(Socket socket)
