@@ -7,9 +7,9 @@ namespace Quorate.Auth;
 public sealed record AuthInfo(string Username, ulong Revision)
 {
     /// <summary>
-    /// The view of users and roles against which a simple token or a certificate was checked. With it, <c>AuthView.Upholds</c>
-    /// can tell that later changes do not affect this caller. It is null for a JWT and for the header of a log entry, which any
-    /// later change makes outdated.
+    /// The snapshot of users and roles against which a simple token or a certificate was checked. <c>AuthView.Upholds</c>
+    /// compares it with the current one, so that a change which takes nothing from this caller does not fail its call. It is null
+    /// for a JWT and for the header of a log entry, which any later change makes outdated.
     /// </summary>
     internal AuthView? Basis { get; init; }
 

@@ -18,7 +18,10 @@ public sealed partial class AuthStore
         CheckAge(caller);
     }
 
-    /// <summary>Throws an error if the caller's token is older than the last change of users or roles.</summary>
+    /// <summary>
+    /// Throws an error if the caller was identified before the last change of users or roles, unless it is known to have kept its
+    /// password and all its permissions since.
+    /// </summary>
     private void CheckAge(AuthInfo? caller)
     {
         if (caller is not null && View is { IsEnabled: true } view && caller.Revision < view.Revision && !view.Upholds(caller))
@@ -70,7 +73,7 @@ public sealed partial class AuthStore
         }
     }
 
-    /// <summary>Checks that the caller is authenticated.</summary>
+    /// <summary>Throws an error if auth is on and the call has no authenticated user. No permission is checked.</summary>
     public void CheckCaller(AuthInfo? caller)
     {
         if (IsEnabled && caller is null)

@@ -90,7 +90,10 @@ public sealed partial class AuthStore
     internal string UnmatchableHash =>
         string.Create(CultureInfo.InvariantCulture, $"$2a${_options.BcryptCost:00}${new string('.', 53)}");
 
-    /// <summary>Returns the data for a new token that goes into the log with the user's name.</summary>
+    /// <summary>
+    /// Returns the random part of a new simple token; empty for a JWT. It goes into the log entry of the login, so that every
+    /// member derives the same token.
+    /// </summary>
     public string NewTokenPrefix() => _tokens.NewPrefix();
 
     /// <summary>Applies the log entry of a login, and returns its token.</summary>

@@ -50,7 +50,7 @@ public sealed partial class AuthStore
     /// <summary>Whether the cluster has version 3.7 or later, which judges empty ranges differently (spec 03 §6.6).</summary>
     internal Func<bool> OrdersByEnd { get; init; } = () => true;
 
-    /// <summary>The memory that users and roles need.</summary>
+    /// <summary>The estimated memory of all users and roles in bytes, including the second copy that a snapshot needs.</summary>
     internal long Bytes { get; private set; }
 
     internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
@@ -59,7 +59,7 @@ public sealed partial class AuthStore
 
     public ulong Revision => View.Revision;
 
-    /// <summary>Reads the data again after the database was replaced.</summary>
+    /// <summary>Reads users and roles again after the database was replaced. All simple tokens become invalid.</summary>
     public void Reload(Backend backend)
     {
         _backend = backend;
@@ -397,7 +397,9 @@ public sealed partial class AuthStore
         Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [name] = role } });
     }
 
-    /// <summary>Increases the revision, which invalidates tokens that contain an older one.</summary>
+    /// <summary>
+    /// Publishes changed users or roles under the next auth revision, which outdates the tokens that contain an older one.
+    /// </summary>
     private void Change(AuthView view)
     {
         ulong revision = view.Revision + 1;

@@ -4,7 +4,10 @@ using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth;
 
-/// <summary>The auth data at one point in time. It is immutable, except for a cache of each user's permissions.</summary>
+/// <summary>
+/// An immutable snapshot of all users and roles, and of whether auth is enabled. Only its cache of each user's permissions
+/// changes.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record AuthView(
     bool IsEnabled, ulong Revision, IReadOnlyDictionary<string, User> Users, IReadOnlyDictionary<string, Role> Roles)

@@ -56,10 +56,12 @@ public static class ForeignText
         return ByteString.CopyFrom(bytes.WrittenSpan);
     }
 
-    /// <summary>Whether a text has substitutes for bytes.</summary>
+    /// <summary>Whether a text has substitute characters, each pair of which stands for a byte that is not valid UTF-8.</summary>
     public static bool IsIn(ReadOnlySpan<char> text) => text.ContainsAnyInRange(First, Last);
 
-    /// <summary>Whether a text field of a message has substitutes for bytes.</summary>
+    /// <summary>
+    /// Whether a text field of a message has substitute characters that stand for bytes which are not valid UTF-8.
+    /// </summary>
     public static bool IsIn(IMessage message) => !Restore(message).AsSpan().SequenceEqual(message.ToByteArray());
 
     /// <summary>Returns an encoded message with substitutes in its text fields, so that it can be parsed.</summary>

@@ -113,7 +113,10 @@ internal sealed class PermissionOrder
         bool GoesLeft(int index) => equalGoLeft ? !IsLess(pivot, index) : IsLess(index, pivot);
     }
 
-    /// <summary>Of equal keys, the one at the lower index counts as the smaller.</summary>
+    /// <summary>
+    /// Returns the index of the pivot: of the three elements at the quartiles of a part, the one with the median key. Of equal
+    /// keys, the one at the lower index counts as the smaller.
+    /// </summary>
     private int MedianOfQuartiles(int start, int length)
     {
         int first = start + (length / 4), second = first + (length / 4), third = second + (length / 4);

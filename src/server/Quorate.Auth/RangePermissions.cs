@@ -44,12 +44,18 @@ internal sealed class RangePermissions
         static bool IsBelow(byte[] key, byte[]? end) => end is null || key.AsSpan().SequenceCompareTo(end) < 0;
     }
 
-    /// <summary>Whether all versions of etcd give the same answers for a range.</summary>
+    /// <summary>
+    /// Whether etcd 3.7 and earlier versions agree on whether the user may read and write a range. They can differ only for an
+    /// empty range.
+    /// </summary>
     public bool IsJudgedAlike(KeyRange range) =>
         MayRead(range, ordersByEnd: true) == MayRead(range, ordersByEnd: false)
         && MayWrite(range, ordersByEnd: true) == MayWrite(range, ordersByEnd: false);
 
-    /// <summary>A permission of an unknown type is stored, but grants nothing.</summary>
+    /// <summary>
+    /// Returns the ranges of the permissions that allow one type of access, including the read-write ones. A permission of an
+    /// unknown type is stored, but grants nothing.
+    /// </summary>
     private static (byte[], byte[]?)[] RangesOf(Permission[] all, Permission.Types.Type type) =>
         [.. all.Where(each => each.PermType == type || each.PermType == Permission.Types.Type.Readwrite).Select(RangeOf)];
 

@@ -20,7 +20,9 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     public MemoryBudget Budget => budget;
 
-    /// <summary>Observes the tasks that run for a caller.</summary>
+    /// <summary>
+    /// The supervisor to which the background tasks of this caller's calls are given, so that their failures are reported.
+    /// </summary>
     public Supervisor Supervisor { get; init; } = Supervisor.Default;
 
     /// <summary>Creates a job for work that may take long. The job runs in this account's turns of the scheduler.</summary>

@@ -105,7 +105,7 @@ internal sealed class AdmissionQueue
     }
 
     /// <summary>
-    /// Returns the waiting ticket that needs the least free space, as <c>Holdings.SpaceFor</c> computes it; null if none waits.
+    /// Returns the waiting ticket that needs the least free space, as <c>PoolUsage.SpaceFor</c> computes it; null if none waits.
     /// </summary>
     private AdmissionTicket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
         .MinBy(ticket => (ticket.Room.Owner.SpaceFor(ticket.Bytes), ticket.Number));

@@ -93,7 +93,10 @@ internal class CallMemory(ConnectionCharges charges)
         return true;
     }
 
-    /// <summary>Gives bytes back.</summary>
+    /// <summary>
+    /// Releases bytes that <c>TryCharge</c> has charged. After the call has ended it does nothing, because all were released
+    /// then.
+    /// </summary>
     public void Release(long bytes)
     {
         if (Interlocked.Add(ref _bytes, -bytes) >= 0)

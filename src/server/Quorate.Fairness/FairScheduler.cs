@@ -37,7 +37,8 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     public static FairScheduler Shared { get; } = new(Math.Max(2, Environment.ProcessorCount), TimeProvider.System);
 
     /// <summary>
-    /// Whether the job is running on this thread, and its turn lasts. If nobody waits, it gets the next turn too.
+    /// Whether a job may run its next step without queueing: it is running on this thread, and its turn has time left. If the
+    /// turn is over and no other job waits, it gets another turn at once.
     /// </summary>
     public bool MayContinue(Job job)
     {

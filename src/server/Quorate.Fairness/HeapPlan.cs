@@ -39,7 +39,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
-    /// <summary>The heap for which buffers are sized.</summary>
+    /// <summary>
+    /// The heap size in bytes from which the limits of buffers are derived. It is the real heap, unless a smaller memory size was
+    /// configured.
+    /// </summary>
     public long BufferHeap => memory > 0 ? Math.Min(Heap, Math.Max(memory, 128 * MiB) / 4 * 3) : Heap;
 
     /// <summary>The bytes of keys, leases, users and roles.</summary>
@@ -86,10 +89,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
     public Func<long> StreamBytes { get; set; } = () => 0;
 
-    /// <summary>The lowest <see cref="DataLimit"/> of the other voters.</summary>
+    /// <summary>
+    /// The lowest <c>DataLimit</c> of the other voters, in bytes. Every voter must hold all data, so it limits this member too.
+    /// </summary>
     public long PeerLimit { get; set; } = long.MaxValue;
 
-    /// <summary>How much data this member and all voters can hold.</summary>
+    /// <summary>The most bytes of data that this member and every other voter can each hold.</summary>
     public long ClusterLimit => Math.Min(DataLimit, PeerLimit);
 
     /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>

@@ -15,7 +15,8 @@ internal sealed class Job(FairScheduler scheduler, WaitingJobs siblings) : INoti
     public long Used { get; set; }
 
     /// <summary>
-    /// Among jobs that have had about the same time, the one with the lower number is older; 0 until it first waits.
+    /// The job's sequence number, assigned when it first waits; 0 before that. Of an account's jobs that have had about the same
+    /// time, the one with the lower number runs first.
     /// </summary>
     public long Number { get; set; }
 

@@ -17,7 +17,9 @@ internal sealed class MemoryBudget
     /// <summary>The beginning of each message that reports only the loss of a response. Its code is UNAVAILABLE.</summary>
     public const string AppliedText = "etcdserver: the request was applied, but its response cannot be sent";
 
-    /// <summary>The time without progress after which a reservation counts as stalled.</summary>
+    /// <summary>
+    /// A reservation that makes no progress for this long counts as stalled, and may be evicted if another needs its memory.
+    /// </summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan s_retryPause = TimeSpan.FromMilliseconds(20);
@@ -42,7 +44,7 @@ internal sealed class MemoryBudget
         Admission = new AdmissionQueue(() => QueueLimit, time);
     }
 
-    /// <summary>The limit for the memory that the process may use now.</summary>
+    /// <summary>The default size of the budget in bytes, derived from the current heap limit of this process.</summary>
     public static long DefaultLimit => LimitFor(ProcessMemory.Heap);
 
     /// <summary>

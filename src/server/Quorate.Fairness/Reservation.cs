@@ -39,7 +39,7 @@ internal sealed class Reservation : IDisposable
     /// </summary>
     public bool TryAddSpare(long bytes) => Owner.Budget.Used + bytes <= Owner.Budget.Limit / 4 && TryAdd(bytes);
 
-    /// <summary>Gives bytes back.</summary>
+    /// <summary>Shrinks the reservation by this many bytes, which other callers can then take from the pool.</summary>
     public void Remove(long bytes) => Owner.Pool.TryChange(this, -bytes);
 
     /// <summary>Records that the client has sent or received something, so that it does not count as stalled.</summary>

@@ -10,7 +10,9 @@ internal static class ThreadBatch
     [ThreadStatic]
     private static List<Action>? t_later;
 
-    /// <summary>The number of actions that have run or are running.</summary>
+    /// <summary>
+    /// The number of deferred actions of the current step that have been started, and so the index of the next one to run.
+    /// </summary>
     [ThreadStatic]
     private static int t_begun;
 
@@ -24,7 +26,7 @@ internal static class ThreadBatch
     {
         try
         {
-            // An action may add others.
+            // Read the count anew each time, because a running action may defer further ones.
             while (t_depth == 1 && t_begun < t_later?.Count)
             {
                 t_later[t_begun++]();

@@ -18,7 +18,7 @@ internal sealed class ThreadGroup(string name, int most, int kept)
     /// <summary>Starts a thread. Tests replace it to imitate a shortage.</summary>
     public Action<Thread> StartThread { get; init; } = thread => thread.UnsafeStart();
 
-    /// <summary>Starts the first thread before it is needed.</summary>
+    /// <summary>Starts the first thread now, so that later work can run even if the system refuses new threads by then.</summary>
     public void Prepare() => Post(static () => { });
 
     /// <summary>Runs work that never throws on the next free thread.</summary>
@@ -88,7 +88,10 @@ internal sealed class ThreadGroup(string name, int most, int kept)
         }
     }
 
-    /// <summary>Returns false if the thread should end.</summary>
+    /// <summary>
+    /// Waits for the next work item, and runs it. Returns false if the thread should end instead, because it has been idle for
+    /// too long and is not one of those that are kept.
+    /// </summary>
     private bool RunNext(ExecutionContext context)
     {
         Item work;

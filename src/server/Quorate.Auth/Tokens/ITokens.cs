@@ -3,7 +3,9 @@ namespace Quorate.Auth.Tokens;
 /// <summary>Creates and checks the tokens of one type.</summary>
 internal interface ITokens
 {
-    /// <summary>Returns data for the log entry of a login; empty if tokens are not replicated.</summary>
+    /// <summary>
+    /// Returns the random part of a new token, which goes into the login's log entry; empty if tokens are not replicated.
+    /// </summary>
     string NewPrefix();
 
     /// <summary>Returns the token for a login whose log entry is applied.</summary>

@@ -90,7 +90,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
             : 0;
     }
 
-    /// <summary>Evicts tokens after their limit has fallen, each from the user who then has the most.</summary>
+    /// <summary>
+    /// Evicts tokens if they exceed their memory limit, which can fall at any time. Each is taken from the user who then has the
+    /// most.
+    /// </summary>
     public void Trim()
     {
         // Tolerate one token above the limit, because Assign checks the limit before it adds one.

@@ -39,7 +39,9 @@ internal static class AuthAndMembersText
 
     public static ByteString Digest(AuthAndMembers state) => Digest(state, state.Lines);
 
-    /// <summary>The digest of users and roles alone.</summary>
+    /// <summary>
+    /// Returns a digest of users, roles and the auth state, which changes of the cluster's members do not affect.
+    /// </summary>
     public static ByteString AccountsDigest(AuthAndMembers state) => Digest(state, state.Lines.Where(line => !IsMember(line)));
 
     /// <summary>

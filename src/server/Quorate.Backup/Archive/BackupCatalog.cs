@@ -135,7 +135,9 @@ internal sealed class BackupCatalog
         }
     }
 
-    /// <summary>A line for each of some histories, from which an operator can choose.</summary>
+    /// <summary>
+    /// Returns a line for each series with its --history flag, revisions and end time, so that an operator can choose one.
+    /// </summary>
     public string Describe(IEnumerable<BackupSeries> histories) => string.Join('\n', histories.Select(series =>
     {
         string end;

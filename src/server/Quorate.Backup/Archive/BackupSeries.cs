@@ -90,7 +90,10 @@ internal sealed class BackupSeries
         _ => null,
     };
 
-    /// <summary>The head of the newest file that is whole; an empty one if all are damaged.</summary>
+    /// <summary>
+    /// The header record of the newest intact segment, or else of a snapshot's info file. It names the cluster of the series. It
+    /// is empty if all these files are damaged.
+    /// </summary>
     public FileHead Head => field ??= Segments.OrderBy(segment => segment.Number).Select(segment => segment.Name).Reverse()
         .Concat(Bases.Select(file => file.InfoName)).Select(name => TryRead(name, record => record.Head is not null)?.Head)
         .FirstOrDefault(head => head is not null) ?? new();

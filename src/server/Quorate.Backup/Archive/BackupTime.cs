@@ -19,7 +19,7 @@ internal readonly record struct BackupTime(long Wall, long Steady)
 
     public Reading At(long revision) => new() { Time = Wall, Steady = Steady, Revision = revision };
 
-    /// <summary>Gives a record this time, and returns it.</summary>
+    /// <summary>Stamps a record with this time by both clocks, and returns the same record.</summary>
     public Record Mark(Record record)
     {
         (record.Time, record.Steady) = (Wall, Steady);

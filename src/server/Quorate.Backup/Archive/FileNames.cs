@@ -37,7 +37,7 @@ internal static partial class FileNames
 
     public static string OfHistory(int number) => $"{History}-{number.ToString("D4", CultureInfo.InvariantCulture)}";
 
-    /// <summary>The number of a history's name; 0 for any other text.</summary>
+    /// <summary>Returns the number in the name of a series, such as 3 for "history-0003"; 0 for any other text.</summary>
     public static int NumberOfHistory(string name) => Parse(name) is (History, [< int.MaxValue and var number]) ? (int)number : 0;
 
     public static string Revision(long revision) => revision.ToString("D12", CultureInfo.InvariantCulture);

@@ -17,7 +17,7 @@ internal static class RecordFile
 
     private static ReadOnlySpan<byte> FirstLine => "quorate backup 1\n"u8;
 
-    /// <summary>Adds a record to what <see cref="Write(IBackupStore, string, Stream)"/> takes.</summary>
+    /// <summary>Appends a record, preceded by its length, to a stream that <c>Write</c> later stores as a file.</summary>
     /// <param name="accountRows">Encoded <see cref="Accounts"/>, which a parser merges into those of the record.</param>
     public static void Append(Stream records, Record record, Stream? accountRows = null)
     {
@@ -43,7 +43,7 @@ internal static class RecordFile
         Write(store, name, records.CopyTo);
     }
 
-    /// <summary>Writes a file whose records all have one time.</summary>
+    /// <summary>Writes a file with a header record and the given other records, all stamped with the same time.</summary>
     public static void Write(IBackupStore store, string name, BackupTime time, FileHead head, params Record[] others) =>
         Write(store, name, file => Array.ForEach([new Record { Head = head }, .. others], each => Append(file, time.Mark(each))));
 

@@ -79,7 +79,10 @@ internal sealed record SnapshotContent(long Revision, Sample Sample)
     public static long SizeOf(BackupSeries series, BaseFile file) =>
         series.ReadInfo(file)?.Base.Size is > 0 and long size ? size : series.Files[file.Name];
 
-    /// <summary>The revision of the last row. A compaction may have removed later deletions (spec 02 §1).</summary>
+    /// <summary>
+    /// Returns the revision of the newest row in the key bucket; 1 if it is empty. The store's revision can be higher, because a
+    /// compaction may have removed the tombstones after that row (spec 02 §1).
+    /// </summary>
     public static long LastRow(BoltReadTransaction transaction) =>
         transaction.Bucket(Buckets.Key)?.Cursor() is { } rows && rows.Last() ? RevisionKey.Decode(rows.Key).Main : 1;
 

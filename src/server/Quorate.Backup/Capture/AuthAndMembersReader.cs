@@ -5,7 +5,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>Asks a member for users, roles and members.</summary>
+/// <summary>Reads the cluster's users, roles and membership from one member, as lines of text that can be compared.</summary>
 internal static class AuthAndMembersReader
 {
     /// <param name="known">

@@ -126,7 +126,10 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         }
     }
 
-    /// <summary>Opens the newest series. If the cluster does not continue it, begins another and returns null.</summary>
+    /// <summary>
+    /// Opens the newest series if the cluster continues it. Otherwise it begins a new series in the store and returns null, and
+    /// the caller calls it again to open that one.
+    /// </summary>
     private async Task<OpenSeries?> OpenOrBeginAsync(RunContext run, SourceMember source, CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
@@ -178,7 +181,9 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         await new ChangeFollower(run, source, series, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Makes a series that begins where the cluster is now.</summary>
+    /// <summary>
+    /// Starts a new series at the cluster's current revision, by writing its first segment, which has no changes.
+    /// </summary>
     private void Begin(BackupCatalog catalog, SeriesContinuation why, ResponseHeader head, long keys, BackupTime asked)
     {
         string name = FileNames.OfHistory((catalog.All.LastOrDefault()?.Number ?? 0) + 1);

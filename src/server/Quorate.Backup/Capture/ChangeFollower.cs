@@ -114,7 +114,10 @@ internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSe
         }
     }
 
-    /// <summary>Does what is due between two revisions.</summary>
+    /// <summary>
+    /// Does the work that must not happen in the middle of a revision: it records new leases, takes the result of a finished job,
+    /// saves the segment when that is due, and starts due jobs. It then waits for room in the queue of segments.
+    /// </summary>
     private async Task WorkAsync(bool isTick, CancellationToken cancellation)
     {
         await _metadata.RecordLeasesAsync(cancellation).ConfigureAwait(false);

@@ -50,7 +50,10 @@ internal sealed class LongJobs(RunContext run, int member, OpenSeries series, Se
     public bool HasResult => _job is { IsCompleted: true }
         && (_job.GetAwaiter().GetResult().NewBase?.Content.Revision ?? 0) <= writer.Revision;
 
-    /// <summary>Starts the most urgent job that is due, unless there is one already.</summary>
+    /// <summary>
+    /// Starts the first job that is due of a base snapshot, a copy of users and roles, and a hash. It does nothing while another
+    /// job runs, or its result has not been taken.
+    /// </summary>
     /// <param name="authAndMembers">What was last read of users and roles.</param>
     public void StartIfDue(AuthAndMembers? authAndMembers)
     {

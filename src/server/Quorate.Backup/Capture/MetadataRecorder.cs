@@ -23,7 +23,9 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
     /// <summary>Users, roles and members as they were last read; null before that.</summary>
     public AuthAndMembers? AuthAndMembers { get; private set; }
 
-    /// <summary>Remembers the leases that keys were attached to.</summary>
+    /// <summary>
+    /// Remembers the leases to which these changes attach keys, so that <c>RecordLeasesAsync</c> asks for their time to live.
+    /// </summary>
     public void Note(IEnumerable<Event> changes) =>
         _unread.UnionWith(changes.Select(change => change.Kv.Lease).Where(lease => lease != 0 && !_read.Contains(lease)));
 
@@ -47,6 +49,9 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
         }
     }
 
+    /// <summary>
+    /// Reads users, roles and members from the cluster, and adds them to the segment if they differ from the last reading.
+    /// </summary>
     /// <param name="always">Whether to record them even if nothing has changed.</param>
     public async Task RecordAuthAndMembersAsync(bool always, CancellationToken cancellation)
     {
@@ -62,7 +67,10 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
         (position.AuthAndMembersDigest, position.AuthAndMembersRead) = (digest, AuthAndMembers.Read);
     }
 
-    /// <summary>Completes the position for a segment that is about to be saved.</summary>
+    /// <summary>
+    /// Prepares the segment for saving. It records the leases whose time to live has not been read yet, so that they are still
+    /// looked up after a reconnection or a restart.
+    /// </summary>
     public void EndSegment()
     {
         _read.Clear();

@@ -16,7 +16,9 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
 
     public FileHead Head => head;
 
-    /// <summary>The revision after which its changes begin.</summary>
+    /// <summary>
+    /// The revision after which the first segment begins. An older snapshot cannot serve as a base of this series.
+    /// </summary>
     public long Start { get; } = stored.Segments[0].After;
 
     /// <summary>The position after the last segment that was queued.</summary>
@@ -68,7 +70,10 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     private static SavedBase Describe(BackupSeries stored, BaseFile file) =>
         new(file, stored.ReadInfo(file) is { } info ? BackupTime.Of(info) : null);
 
-    /// <summary>Changes count as saved only if there is a base snapshot to apply them to.</summary>
+    /// <summary>
+    /// Updates the metrics of the last saved revision and its time. They stay unchanged until the series has a base snapshot,
+    /// because changes cannot be restored without one.
+    /// </summary>
     private void ReportSaved()
     {
         if (NewestBase is not null)

@@ -35,7 +35,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
     private long Grace => Math.Min(_keep, LongestGrace);
 
-    /// <summary>Applies the rules in the background, from time to time.</summary>
+    /// <summary>
+    /// Starts to expire and delete old files in the background, if that is due or the store is full. It does nothing while an
+    /// earlier run continues, or if everything is kept forever.
+    /// </summary>
     /// <param name="failure">
     /// The error of a failed write to the store, or null. If it says that the store is full, expired files are deleted without a
     /// grace period.
@@ -57,6 +60,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
     public bool HasFoundDamaged(string series, BaseFile file) => _damaged.ContainsKey((series, file));
 
+    /// <summary>
+    /// Deletes the expired files whose grace period has passed, and then writes expiry markers for the files that are no longer
+    /// needed.
+    /// </summary>
     /// <param name="needsRoom">Whether expired files are deleted at once.</param>
     public void Apply(bool needsRoom = false)
     {
@@ -101,7 +108,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
     /// <summary>
     /// Returns the candidates for the first base snapshot to keep, starting with the one that removes most. That is
-    /// <c>Expiry.Nothing</c> if the whole series may go. Then come the snapshots that were saved before the limit, newest first.
+    /// <c>ExpiryMarker.Nothing</c> if the whole series may go. Then come the snapshots that were saved by the steady time
+    /// <c>limit</c>, newest first.
     /// </summary>
     private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
     {

@@ -37,7 +37,9 @@ internal abstract class RunReport
     public LabeledFamily<Counter> Failures => field ??= Metrics.Counters("quorate_backup_failures_total",
         "Failures, each of which was followed by another attempt.", "of");
 
-    /// <summary>Makes all metrics, so that each is there from the start.</summary>
+    /// <summary>
+    /// Registers all metrics, which are otherwise created on first use, so that the first scrape already shows each.
+    /// </summary>
     public void Prepare()
     {
         _ = (Revision, SavedAt, BaseRevision, BaseAt, IsConnected, IsUnexpected, QueuedBytes, Changes, Segments, NewHistories);

@@ -63,8 +63,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     public bool IsWhole => _partial == 0;
 
     /// <summary>
-    /// Whether the host's clock was set since the last record. Further records then get the time that the clock would have shown
-    /// otherwise, until the segment is closed.
+    /// Whether the host's clock has jumped against the steady clock since the last record. Until the segment is closed, further
+    /// records then get the time that the clock would have shown without the jump.
     /// </summary>
     public bool WasClockSet(BackupTime now) => Math.Abs(now.Wall - _last.Wall - (now.Steady - _last.Steady)) > SmallCorrection;
 

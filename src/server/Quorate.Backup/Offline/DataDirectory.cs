@@ -85,7 +85,7 @@ internal sealed class DataDirectory(string directory, TimeSpan timeout, EtcdLog 
         return target < current ? DowngradeCheck.FindObstacle(directory, target) : null;
     }
 
-    /// <summary>A database of etcd 3.5 has no storage version.</summary>
+    /// <summary>Whether a database of this etcd version records its storage version. Those before 3.6 do not.</summary>
     private static bool IsStored(Version version) => version >= new Version(3, 6);
 
     private static void WriteVersion(Backend backend, Version version)

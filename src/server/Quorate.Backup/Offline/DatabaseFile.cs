@@ -69,7 +69,7 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
     /// <exception cref="EtcdException">The revision is compacted, or in the future.</exception>
     public KeyHash HashKv(long revision) => Read((keyspace, _) => keyspace.HashKv(revision));
 
-    /// <summary>Returns what fills the file.</summary>
+    /// <summary>Scans the keys of the request's range, and reports how much of the file they take.</summary>
     /// <exception cref="BackupException">The file is missing or damaged.</exception>
     public SpaceResponse Measure(SpaceRequest request) => Read((keyspace, backend) =>
     {
@@ -85,7 +85,7 @@ internal sealed class DatabaseFile(string path, TimeSpan timeout)
         return response;
     });
 
-    /// <summary>Whether the file is a database that is whole and not empty.</summary>
+    /// <summary>Whether the file can be opened as a database, and at least one log entry has been applied to it.</summary>
     public bool HasData()
     {
         try

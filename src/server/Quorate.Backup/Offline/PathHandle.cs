@@ -3,7 +3,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace Quorate.Backup.Offline;
 
-/// <summary>Refers to a file or a directory on Linux, whatever happens to its name.</summary>
+/// <summary>
+/// An open handle of a file or a directory on Linux. It keeps referring to the same file if its name is moved, or replaced with a
+/// link.
+/// </summary>
 internal sealed partial class PathHandle : IDisposable
 {
     public const uint Root = 0;

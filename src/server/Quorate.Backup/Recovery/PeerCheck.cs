@@ -17,7 +17,8 @@ internal sealed class PeerCheck(Func<TlsClient> readTls)
     private const int MaxResponseBytes = 64 * 1024;
 
     /// <summary>
-    /// How often a member without data is asked. It takes some seconds to notice that the last member of its cluster has stopped.
+    /// How many times a member without data is asked whether it still finds a cluster, before it counts as running. It needs some
+    /// seconds to notice that the last member of its cluster has stopped.
     /// </summary>
     private const int MaxAttempts = 30;
 
@@ -61,7 +62,10 @@ internal sealed class PeerCheck(Func<TlsClient> readTls)
         }
     }
 
-    /// <summary>Returns null if no waiting member responds.</summary>
+    /// <summary>
+    /// Asks at a client URL for the status of a member that has no data and waits to join. Returns null if no such member
+    /// responds.
+    /// </summary>
     private async Task<WaitingMember?> AskAsync(string clientUrl)
     {
         try

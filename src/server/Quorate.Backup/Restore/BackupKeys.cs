@@ -8,7 +8,7 @@ using Quorate.Storage.Schema;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>Reads keys from a backup, without making a member.</summary>
+/// <summary>Reads the keys of a past state from a backup, without restoring a member's data directory.</summary>
 internal static class BackupKeys
 {
     /// <summary>

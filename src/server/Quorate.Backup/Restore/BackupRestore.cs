@@ -20,13 +20,16 @@ internal static class BackupRestore
     public const long DefaultLeaseSeconds = 86_400;
 
     /// <summary>
-    /// A restore raises the current revision to a multiple of this number that exceeds the last saved revision by at least as
-    /// much. Clients may have seen revisions after the last saved one, and must not see those numbers again with other content.
-    /// At 1,600 writes a second, a cluster needs a week for this many revisions.
+    /// A restore raises the revision to the first multiple of this number that is more than this number above the last saved
+    /// revision. Clients may have seen revisions after the last saved one, and must not see those numbers again with other
+    /// content. At 1,600 writes a second, a cluster needs a week for this many revisions.
     /// </summary>
     private const long RevisionStep = 1_000_000_000;
 
-    /// <summary>Decides all that a restore of a point depends on, apart from the base snapshot.</summary>
+    /// <summary>
+    /// Returns the plan for restoring a point: the last segment to read, the new revision and term, and the default time to live
+    /// of leases. All members must be restored with the same plan. The base snapshot is chosen later.
+    /// </summary>
     /// <param name="keepsRevision">
     /// Whether the restored revision stays the current one, and earlier ones stay readable. Otherwise the revision and the term
     /// are raised.

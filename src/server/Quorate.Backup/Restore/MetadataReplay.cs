@@ -43,7 +43,10 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         : _position.AuthAndMembersRead is { } read && !IsByPoint(read) && (HasWantedAccounts || _isPastCopy)
             && _position.UnreadLeases.Count == 0;
 
-    /// <summary>Whether users and roles may not be those of the point. A note says so.</summary>
+    /// <summary>
+    /// Whether the restored users and roles may differ from those at the restore point. <c>Write</c> sets it, and returns notes
+    /// that say why.
+    /// </summary>
     public bool AreAccountsUncertain { get; private set; }
 
     /// <summary>The leases that were restored with the default time to live, because their own is not known.</summary>

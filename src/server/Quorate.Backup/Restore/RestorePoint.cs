@@ -2,7 +2,7 @@ using Quorate.Backup.Archive;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>A state that can be restored.</summary>
+/// <summary>A past state of the cluster that a backup can restore, given by its series, its revision and its time.</summary>
 /// <param name="Revision">The restored store has all changes up to this revision.</param>
 /// <param name="Steady">
 /// The time of the point by the backup's steady clock; 0 for the last moment at which the revision was the current one.

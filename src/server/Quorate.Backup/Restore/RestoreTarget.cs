@@ -32,10 +32,10 @@ internal sealed class RestoreTarget : IDisposable
         }
     }
 
-    /// <summary>Where the database and the snapshot files are made.</summary>
+    /// <summary>The directory in the staging area into which the database and the snapshot files are written.</summary>
     public string SnapshotDirectory => $"{_data.Staging}/snap";
 
-    /// <summary>Where the log is made.</summary>
+    /// <summary>The directory in the staging area into which the write-ahead log is written.</summary>
     public string WalDirectory => $"{(_separateWal ?? _data).Staging}/{_walName}";
 
     /// <summary>

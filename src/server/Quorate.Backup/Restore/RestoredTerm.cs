@@ -6,8 +6,9 @@ using Quorate.Storage.Wal;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// The Raft term in which a restored cluster starts. It usually has the ID of the old cluster, and clients such as Patroni reject
-/// every response that has this ID and a lower term than they have seen.
+/// Chooses and writes the Raft term in which a restored cluster starts. It must exceed the old cluster's term: the new cluster
+/// usually has the same ID, and clients such as Patroni reject every response that has this ID and a lower term than they have
+/// seen.
 /// </summary>
 internal static class RestoredTerm
 {

@@ -43,7 +43,9 @@ internal sealed class TargetDirectory : IDisposable
     /// <summary>A path that leads to the staging directory; empty before <see cref="Create"/>.</summary>
     public string Staging { get; private set; } = "";
 
-    /// <summary>The name of the staging directory, for renaming it.</summary>
+    /// <summary>
+    /// The path of the staging directory through its name in the target directory, as needed to rename or delete it.
+    /// </summary>
     public string StagingEntry => $"{Location}/{_stagingName}";
 
     /// <summary>Deletes what an interrupted attempt has left. Returns whether the directory is missing or empty then.</summary>

@@ -207,7 +207,10 @@ internal sealed class BucketClient : IDisposable
         or AmazonServiceException { ErrorCode: "ExpiredToken" or "InvalidToken" or "InvalidTokenId" or "TokenRefreshRequired" }
         or AmazonServiceException { ErrorCode: "InvalidAccessKeyId" or "SignatureDoesNotMatch" or "AccessDenied" };
 
-    /// <summary>Notes a failure, and returns whether fixed credentials have been refused for the whole retry time.</summary>
+    /// <summary>
+    /// Whether credentials that cannot be reloaded have been refused for the whole retry time, so that only a restart with new
+    /// ones can help. The first refusal starts that time.
+    /// </summary>
     private bool NeedsRestart(Exception error) => _credentials.AreFixed && error is AmazonServiceException
         && ConcernsCredentials(error)
         && Interlocked.CompareExchange(ref _refusedSince, Options.Time.GetTimestamp(), 0) is not 0 and long since

@@ -9,7 +9,7 @@ namespace Quorate.Backup.Stores;
 /// </summary>
 internal sealed class FileCipher(EncryptionKey key, ReadOnlySpan<byte> header, string name) : IDisposable
 {
-    /// <summary>The content of every chunk but the last, which is shorter and may be empty.</summary>
+    /// <summary>The bytes of plain text in every chunk but the last, which is shorter and may be empty.</summary>
     public const int ChunkLength = 1 << 16;
 
     public const int TagLength = 16;

@@ -2,7 +2,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Stores;
 
-/// <summary>Files and directories in folders that may be mounted from elsewhere.</summary>
+/// <summary>Creates and syncs files and directories, and tolerates network file systems that cannot sync a directory.</summary>
 internal static class FolderFiles
 {
     /// <summary>

@@ -10,7 +10,9 @@ internal static class GzipTrailer
 {
     public static int Length => Header.Length + SHA256.HashSizeInBytes + EmptyContent.Length;
 
-    /// <summary>A header with 36 extra bytes: the field "QS" of 32 bytes.</summary>
+    /// <summary>
+    /// The gzip header of the trailer. It announces 36 extra bytes: a subfield named "QS", whose 32 bytes are the hash.
+    /// </summary>
     private static ReadOnlySpan<byte> Header => [0x1f, 0x8b, 8, 4, 0, 0, 0, 0, 0, 0xff, 36, 0, (byte)'Q', (byte)'S', 32, 0];
 
     /// <summary>An empty last block, the CRC-32 of nothing, and the length 0.</summary>

@@ -43,7 +43,10 @@ internal interface IBackupStore : IDisposable
     /// <exception cref="BackupException">Another backup writes there.</exception>
     IDisposable Claim();
 
-    /// <summary>Begins a file. The name is needed now, since an upload in parts and the encryption both start with it.</summary>
+    /// <summary>
+    /// Starts writing a new file, which appears in the store only when it is completed. The name is needed now, because a
+    /// multipart upload and the encryption both depend on it.
+    /// </summary>
     NewFile Create(string name);
 
     /// <summary>Deletes a file, if it is there.</summary>

@@ -13,10 +13,13 @@ internal sealed class S3Claim : IDisposable
 {
     public const string Name = "lock";
 
-    /// <summary>The object that names the last newcomer.</summary>
+    /// <summary>
+    /// The object that another backup writes when it finds the lock taken. It asks the holder to prove that it is alive, by
+    /// renewing the lock.
+    /// </summary>
     public const string RequestName = "lock.request";
 
-    /// <summary>How often the holder looks for a request.</summary>
+    /// <summary>How often the holder checks whether another backup has asked it to renew the lock.</summary>
     public static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>A holder that has not renewed the lock this long after a request counts as dead.</summary>
@@ -68,7 +71,10 @@ internal sealed class S3Claim : IDisposable
         Volatile.Write(ref _confirmedAt, Time.GetTimestamp());
     }
 
-    /// <summary>Like <see cref="Confirm"/>, but content with a recent answer. This spares a request for each deletion.</summary>
+    /// <summary>
+    /// Like <c>Confirm</c>, but does not read the lock again if it was confirmed within the last second. This saves a request for
+    /// each of many deletions.
+    /// </summary>
     public void ConfirmUnlessRecent()
     {
         if (_successor is not null || Time.GetElapsedTime(Volatile.Read(ref _confirmedAt)) >= s_pollInterval)

@@ -24,7 +24,7 @@ internal sealed record S3Options
     /// <summary>Bytes in a part of an upload, which are held in memory. S3 requires at least 5 MiB.</summary>
     public int PartLength { get; init; } = 16 << 20;
 
-    /// <summary>Names in a page of a listing.</summary>
+    /// <summary>The maximum number of object names that one request of a listing asks for.</summary>
     public int PageLength { get; init; } = 1000;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;

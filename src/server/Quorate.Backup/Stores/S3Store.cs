@@ -49,7 +49,9 @@ internal sealed class S3Store : IBackupStore
         _bucket.Dispose();
     }
 
-    /// <summary>With a delimiter, each directory is listed as one file of no length.</summary>
+    /// <summary>
+    /// Lists the objects under a prefix, through all pages. With a delimiter, each directory is listed as one file of length 0.
+    /// </summary>
     private List<StoredFile> List(string prefix, string? delimiter)
     {
         var files = new List<StoredFile>();

@@ -5,7 +5,10 @@ namespace Quorate.Backup.Stores;
 /// <summary>Writes an object: a small one in one request, a large one in parts. One part is held in memory.</summary>
 internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads open, string name) : NewFile
 {
-    /// <summary>Metadata that tells this upload from any other of the same name.</summary>
+    /// <summary>
+    /// The metadata header that stores a random id of the upload. After a lost response, it shows whether the existing object is
+    /// the one that this upload wrote.
+    /// </summary>
     private const string IdHeader = "x-amz-meta-upload";
 
     private readonly string _id = Guid.NewGuid().ToString("N");
@@ -19,8 +22,8 @@ internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads
     private ArraySegment<byte> Part => new(_part.GetBuffer(), 0, (int)_part.Length);
 
     /// <summary>
-    /// The size of the next part in bytes. S3 allows 10,000 parts, so after the first 5,000 the size doubles every 1,000 parts.
-    /// That is enough for a terabyte.
+    /// The size of the next part in bytes. S3 allows 10,000 parts, so the size doubles after the first 5,000, and again after
+    /// each further 1,000. That is enough for a terabyte.
     /// </summary>
     private int PartLength => bucket.Options.PartLength << Math.Clamp((_parts.Count / 1000) - 4, 0, 5);
 

@@ -1,6 +1,8 @@
 namespace Quorate.Backup.Stores;
 
-/// <summary>What compression and encryption share: each adds a suffix to a file's name, which callers do not see.</summary>
+/// <summary>
+/// The fixed names in a store, and helpers that hide from callers the suffixes that compression and encryption add to names.
+/// </summary>
 internal static class StoredNames
 {
     /// <summary>The one file that is neither compressed nor encrypted, since it is for people who find the backup.</summary>

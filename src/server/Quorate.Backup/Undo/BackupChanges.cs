@@ -22,7 +22,7 @@ internal static class BackupChanges
                 throw new DamagedBackupException(history.Path, $"revisions {reached + 1} to {segment.After} are missing");
             }
 
-            // Segments may overlap.
+            // Segments may overlap, so skip the revisions that an earlier one has already returned.
             long start = Math.Max(first, reached + 1);
             foreach (Record record in records.Where(record => record.Changes is not null))
             {

@@ -26,7 +26,9 @@ internal sealed class SeriesCheck
     /// <summary>A message for each damaged file, each gap and each hash that differs.</summary>
     public IReadOnlyList<string> Faults => [.. _faults.Distinct()];
 
-    /// <summary>The last revision whose hash is that of the cluster; 0 if none could be compared.</summary>
+    /// <summary>
+    /// The last revision at which the replayed backup had the same hash as the cluster had reported; 0 if there is none.
+    /// </summary>
     public long MatchedRevision { get; private set; }
 
     /// <exception cref="IOException">The store fails, or there is no room for a temporary database.</exception>

@@ -48,7 +48,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>The size of all responses so far, in protobuf's format.</summary>
     public long ResponseBytes { get; set; }
 
-    /// <summary>The job in which the call takes its turns. Only one flow of control may use it at a time.</summary>
+    /// <summary>
+    /// The job through which the call's expensive work gets turns of the fair scheduler. It is created on first use. Only one
+    /// flow of control may use it at a time.
+    /// </summary>
     public Job Job => field ??= Account.StartJob();
 
     /// <summary>The time at which the call started, as a <see cref="Stopwatch"/> timestamp.</summary>

@@ -171,7 +171,10 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
         _ => HttpProtocols.Http1,
     };
 
-    /// <summary>Listens on one address. The same port may be configured both with and without TLS.</summary>
+    /// <summary>
+    /// Listens on one address, with a Kestrel endpoint for each protocol that it serves: HTTP/1.1, HTTP/2 and TLS. The same port
+    /// may be configured both with and without TLS.
+    /// </summary>
     private static void Listen(KestrelServerOptions kestrel, EtcdUrl[] urls, ListenerKind kind, TlsAcceptor gate,
         Action<ListenOptions>? takeHttp2)
     {

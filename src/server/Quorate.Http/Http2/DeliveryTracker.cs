@@ -44,7 +44,7 @@ internal sealed class DeliveryTracker(FrameBuffer writer)
 
     public void RecordAcknowledgement(long payload) => _delivered = Math.Max(_delivered, -payload);
 
-    /// <summary>Whether any response has advanced within this time.</summary>
+    /// <summary>Whether any response data was written to the output within the given time before now.</summary>
     public bool HasProgressed(TimeSpan patience) => Environment.TickCount64 - _lastDataAt < patience.TotalMilliseconds;
 
     /// <summary>

@@ -58,7 +58,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charg
     /// </summary>
     public bool IsResumable { get; set; }
 
-    /// <summary>Data that the method stores with the call.</summary>
+    /// <summary>Data that the gRPC method keeps for this call, such as the queue of requests of a streaming call.</summary>
     public object? State { get; set; }
 
     /// <summary>Whether the response headers were written.</summary>

@@ -139,7 +139,7 @@ internal sealed class HpackDecoder
         int limit = (1 << prefix) - 1, value = block[0] & limit, place = 1;
         if (value == limit)
         {
-            // Numbers of more than four further bytes are refused; no valid number is that large.
+            // Refuse a number with more than four continuation bytes. No valid index or length is that large.
             for (int shift = 0; ; shift += 7)
             {
                 if (place >= block.Length || shift > 21)

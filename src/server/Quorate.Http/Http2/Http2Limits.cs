@@ -9,7 +9,8 @@ internal sealed record Http2Limits
     public int MaxStreams { get; init; } = int.MaxValue;
 
     /// <summary>
-    /// The minimum time between pings from a client that has open calls. Without open calls the minimum is two hours.
+    /// The minimum time between pings from a client that has open calls. Without open calls the minimum is two hours. The third
+    /// early ping without a response in between closes the connection.
     /// </summary>
     public TimeSpan KeepAliveMinTime { get; init; }
 

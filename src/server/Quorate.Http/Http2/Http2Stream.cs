@@ -53,7 +53,9 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// <summary>Whether the client has sent its whole request.</summary>
     public bool HasEnded { get; set; }
 
-    /// <summary>Whether <see cref="StreamTable.TryCount"/> has counted it.</summary>
+    /// <summary>
+    /// Whether the stream's memory is counted against the listener's limit, so that closing it must release that memory.
+    /// </summary>
     public bool IsCounted { get; set; }
 
     /// <summary>Whether the stream is closed, so that nothing more may be written.</summary>

@@ -7,7 +7,10 @@ using Microsoft.Extensions.Primitives;
 
 namespace Quorate.Http.Http2;
 
-/// <summary>Represents a request to ASP.NET, for all requests that are not gRPC calls.</summary>
+/// <summary>
+/// Adapts an HTTP/2 stream to ASP.NET's request and response features, and runs the handler. It serves all requests that are not
+/// gRPC calls.
+/// </summary>
 internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeature, IHttpResponseTrailersFeature,
     IHttpRequestLifetimeFeature, IHttpResetFeature, IRequestBodyPipeFeature
 {

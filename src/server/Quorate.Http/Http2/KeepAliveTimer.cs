@@ -30,7 +30,10 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
     /// <summary>Restarts the time for which the client has been silent.</summary>
     public void RecordActivity() => _lastReceivedAt = Environment.TickCount64;
 
-    /// <summary>Checks whether the client has been silent for too long.</summary>
+    /// <summary>
+    /// Decides whether to ping a client that has been silent for the keepalive interval, or to disconnect one that has sent
+    /// nothing within the timeout after that ping.
+    /// </summary>
     /// <param name="now">The value of <see cref="Environment.TickCount64"/>.</param>
     public Step Check(long now)
     {

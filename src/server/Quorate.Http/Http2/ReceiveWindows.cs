@@ -110,7 +110,10 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
         return true;
     }
 
-    /// <summary>Changes the number of calls that wait for admission.</summary>
+    /// <summary>
+    /// Changes the number of the connection's calls that wait for admission. Once two wait, it announces the narrow initial
+    /// window for streams, and once none waits, the wide one again. HAProxy always keeps its wide window.
+    /// </summary>
     public void CountWaiting(int change)
     {
         _waiting += change;

@@ -33,7 +33,10 @@ internal sealed class RequestReceiver(
     /// <inheritdoc cref="HeaderBlockReader.IncompleteStream"/>
     public uint IncompleteStream => _headers.IncompleteStream;
 
-    /// <summary>Whether the client has not opened a stream so far (RFC 9113 §5.1).</summary>
+    /// <summary>
+    /// Whether a stream is idle: its id is above all that the client has used, or is even and so reserved for the server (RFC
+    /// 9113 §5.1).
+    /// </summary>
     public bool IsIdle(uint id) => id > LastStreamId || id % 2 == 0;
 
     /// <inheritdoc cref="HeaderBlockReader.Drop"/>

@@ -32,7 +32,9 @@ internal sealed class ResponseScheduler(FrameBuffer writer, StreamTable streams,
     /// <summary>The window of a new stream in bytes, as the client has set it.</summary>
     public uint InitialWindow { get; private set; } = DefaultWindow;
 
-    /// <summary>Whether the output buffer takes more of a stream of responses.</summary>
+    /// <summary>
+    /// Whether the output buffer is below its limit for large and streamed responses, so that more of them may be added.
+    /// </summary>
     public bool HasRoom => writer.Length < _maxUnsent;
 
     /// <summary>Whether this many bytes fit into one frame, into both windows and into the output buffer.</summary>

@@ -138,8 +138,8 @@ internal sealed class ResponseWriter(
     }
 
     /// <summary>
-    /// Sends header fields: the headers of a response, its trailers, or both in one frame if there is no body. The last fields
-    /// end the stream.
+    /// Sends header fields: the headers of a response, its trailers, or both in one block if there is no body. With
+    /// <c>isLast</c>, they end the stream. If a message was cut off before them, the stream is reset instead.
     /// </summary>
     public void SendFields(Http2Stream stream, int? status, IEnumerable<KeyValuePair<string, string>> fields, bool isLast)
     {

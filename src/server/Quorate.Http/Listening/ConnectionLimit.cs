@@ -18,7 +18,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     /// <summary>The time between attempts to accept a connection during a shortage.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
-    /// <summary>While the heap is short, a port with many connections gains only this many per second.</summary>
+    /// <summary>While the heap is short, accepting pauses after this many connections, for up to a second each time.</summary>
     private const int AcceptsInARow = 16;
 
     private const long WarningMilliseconds = 60_000;

@@ -23,7 +23,10 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     private const long HandshakeExtra = 40 << 10;
     private const long Http1Extra = 11 << 10;
 
-    /// <summary>Streams may always take an eighth of the room, so that leaked connections cannot stop all watches.</summary>
+    /// <summary>
+    /// Streams may always take an eighth of the heap that connections and streams share, so that leaked connections cannot stop
+    /// all watches.
+    /// </summary>
     private const int StreamRoomDivisor = 8;
 
     private HeapPlan _plan = plan;

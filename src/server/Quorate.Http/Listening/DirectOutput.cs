@@ -30,7 +30,9 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
 
     public override long UnflushedBytes => _end - _start;
 
-    /// <summary>Gives a connection this output, and offers it as a feature.</summary>
+    /// <summary>
+    /// Replaces the output pipe of a connection with a writer of this class, and adds that writer to the connection's features.
+    /// </summary>
     public static void Install(ConnectionContext connection)
     {
         Socket socket = connection.Features.Get<IConnectionSocketFeature>()!.Socket;
@@ -40,7 +42,10 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
         connection.Transport = new DuplexPipe(connection.Transport.Input, output);
     }
 
-    /// <summary>Sends as much as the socket takes. Returns false if it has taken nothing.</summary>
+    /// <summary>
+    /// Sends as much of the buffer as the socket takes. Returns false if the socket is full and has taken nothing. If the socket
+    /// has failed, it drops the buffer, aborts the connection, and returns true.
+    /// </summary>
     /// <param name="patience">How long to block this thread while the socket is full.</param>
     public bool TrySend(TimeSpan patience)
     {
@@ -106,7 +111,7 @@ internal sealed class DirectOutput(Socket socket, Action abort) : PipeWriter
     {
     }
 
-    /// <summary>The socket belongs to Kestrel's transport, which closes it.</summary>
+    /// <summary>Does nothing, because the socket belongs to Kestrel's transport, which closes it.</summary>
     public override void Complete(Exception? exception = null)
     {
     }

@@ -45,7 +45,10 @@ internal sealed class HalfClose
         }
     }
 
-    /// <summary>The middleware for requests. Those that only fetch a page are not cancelled.</summary>
+    /// <summary>
+    /// The request middleware, which cancels a call when its client closes the sending side. GET and HEAD requests without an
+    /// upgrade only fetch a page, and are not cancelled.
+    /// </summary>
     public static Task HandleAsync(HttpContext http, RequestDelegate next)
     {
         bool isPage = http.Request is { Method: "GET" or "HEAD", Headers.Upgrade.Count: 0 };

@@ -202,7 +202,7 @@ internal sealed class GrpcCall : ClientCall
         await (isLast ? Stream.RespondAsync(frame, cancellation) : Stream.SendAsync(frame, cancellation)).ConfigureAwait(false);
     }
 
-    /// <summary>gRPC sends binary values as base64 without padding.</summary>
+    /// <summary>Converts a metadata entry to a header field. gRPC sends binary values as base64 without padding.</summary>
     private static KeyValuePair<string, string> ToField(Metadata.Entry entry) =>
         new(entry.Key, entry.IsBinary ? Convert.ToBase64String(entry.ValueBytes).TrimEnd('=') : entry.Value);
 

@@ -5,10 +5,13 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Rpc;
 
-/// <summary>Parses a message.</summary>
+/// <summary>Parses the bytes of a gRPC message, without its prefix, into a request object.</summary>
 internal delegate T MessageReader<out T>(ReadOnlySpan<byte> bytes);
 
-/// <summary>A gRPC method that reads requests from HTTP/2 frames and writes responses into them directly.</summary>
+/// <summary>
+/// The base of the gRPC methods that have a path and report their calls to a <c>CallObserver</c>, which also sets their size
+/// limit.
+/// </summary>
 internal abstract class ObservedGrpcMethod(string path, CallObserver observer) : GrpcMethod
 {
     public override int MaxFrame => MessagePrefix.Length + observer.MaxReceiveBytes;
@@ -24,7 +27,10 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
 
     public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, BudgetError.Status);
 
-    /// <summary>Ends a call that has not started with an error.</summary>
+    /// <summary>
+    /// Refuses a call whose handler has not started. The observer still sees it begin and end, and its own refusal takes
+    /// precedence over the given error.
+    /// </summary>
     protected virtual void Refuse(GrpcStreamBase stream, Status error)
     {
         var call = new GrpcCall(stream, path, observer);

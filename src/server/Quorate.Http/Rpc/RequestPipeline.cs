@@ -12,7 +12,10 @@ namespace Quorate.Http.Rpc;
 /// </param>
 internal sealed class RequestPipeline(int window = RequestPipeline.DefaultWindow)
 {
-    /// <summary>The window is large, so that many lease renewals can share one round trip to the leader.</summary>
+    /// <summary>
+    /// The default number of requests in progress over all streams. It is large, so that many lease renewals can share one round
+    /// trip to the leader.
+    /// </summary>
     public const int DefaultWindow = 4096;
 
     /// <summary>The approximate memory of a request in progress, in bytes.</summary>

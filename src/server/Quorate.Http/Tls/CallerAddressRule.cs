@@ -74,7 +74,7 @@ internal sealed class CallerAddressRule
         }
         catch (SocketException)
         {
-            // The address has no name.
+            // The address has no name, so only the forward lookup of the certificate's names can still match it.
         }
 
         return await GetForwardErrorAsync(names, caller, cancellation).ConfigureAwait(false);

@@ -12,7 +12,10 @@ internal sealed class RepeatedRejections(TimeProvider time)
     private readonly Dictionary<(IPAddress?, string?, string), int> _counts = [];
     private long _start = time.GetTimestamp();
 
-    /// <summary>Counts a rejection, and returns whether this minute has had enough lines about its caller and reason.</summary>
+    /// <summary>
+    /// Counts a rejected connection. Returns true if the same address, certificate and reason have already occurred three times
+    /// in this minute, so that another warning is not needed.
+    /// </summary>
     public bool IsRepeated(TlsAttempt attempt)
     {
         // Compare only the letters of the reason, because it can contain the current time.

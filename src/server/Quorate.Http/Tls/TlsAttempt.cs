@@ -48,7 +48,10 @@ internal sealed class TlsAttempt
     /// <summary>The encoded certificate that has been verified and accepted; null if there is none.</summary>
     public byte[]? Accepted { get; set; }
 
-    /// <summary>The caller and its encoded certificates, if the port has a <see cref="TlsConnections"/>.</summary>
+    /// <summary>
+    /// What the port's <c>TlsConnections</c> needs in order to close this connection when its CA is retired: the caller and its
+    /// encoded certificates. Null if the port keeps no such record, or no certificate was accepted.
+    /// </summary>
     public (TlsConnections.Caller Caller, byte[][] Chain)? Registration { get; set; }
 
     public bool IsAdmitted { get; set; }

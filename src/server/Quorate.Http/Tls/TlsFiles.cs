@@ -136,7 +136,10 @@ public sealed class TlsFiles
     internal bool ChecksAddressOf(CallerCertificate certificate) =>
         !SkipsAddressCheck && (Issued is null || !certificate.Names.Contains(Identity.AnyMember));
 
-    /// <summary>Checks the required names. They apply to both incoming and outgoing connections (spec 06 §10.4).</summary>
+    /// <summary>
+    /// Returns an error unless the certificate has one of the allowed common names or host names; null if it has, or none are
+    /// configured. This applies to both incoming and outgoing connections (spec 06 §10.4).
+    /// </summary>
     private string? GetNameValidationError(X509Certificate2 certificate)
     {
         bool isAllowed = (AllowedNames.Count == 0 || AllowedNames.Contains(CommonName.Of(certificate)))
