@@ -119,7 +119,7 @@ public sealed partial class AuthStore
             throw EtcdErrors.UserNameEmpty;
         }
 
-        AuthNames.CheckSize(request.Name, "user");
+        AuthNameLimit.CheckSize(request.Name, "user");
         if (view.Users.ContainsKey(request.Name))
         {
             throw EtcdErrors.UserExists;
@@ -229,7 +229,7 @@ public sealed partial class AuthStore
             throw EtcdErrors.RoleNameEmpty;
         }
 
-        AuthNames.CheckSize(request.Name, "role");
+        AuthNameLimit.CheckSize(request.Name, "role");
         if (view.Roles.ContainsKey(request.Name))
         {
             throw EtcdErrors.RoleExists;

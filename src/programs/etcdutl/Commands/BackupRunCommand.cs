@@ -55,7 +55,7 @@ internal static class BackupRunCommand
         EtcdClientOptions cluster = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
         EtcdClientOptions[] members = [.. cluster.Endpoints.Select(endpoint => cluster with { Endpoints = [endpoint] })];
         TimeSpan interval = flags.Get(s_saveInterval);
-        var options = new RunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
+        var options = new BackupRunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
             flags.Get(s_baseInterval),
             flags.Get(s_keep) is { Length: > 0 } keep ? ParseDays(s_keep.Name, keep) : null);
         using var ended = new CancellationTokenSource();

@@ -33,7 +33,7 @@ internal static class DataDirectoryCommands
         return ExitCodes.Success;
     }
 
-    private static DataDirectory DirectoryOf(UtlContext context) =>
+    private static DatabaseEditor DirectoryOf(UtlContext context) =>
         new(context.Flags.Get(s_dataDir), context.Timeout, UtlContext.Log);
 
     private static Version ParseVersion(string text)

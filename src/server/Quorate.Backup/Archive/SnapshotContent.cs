@@ -58,7 +58,7 @@ internal sealed record SnapshotContent(long Revision, Sample Sample)
 
     /// <summary>Copies the database of a base snapshot, and compares its hash.</summary>
     /// <exception cref="DamagedBackupException">The file is missing or damaged.</exception>
-    public static void Copy(BackupSeries series, BaseFile file, Stream target, ShowProgress progress)
+    public static void Copy(BackupSeries series, BaseFile file, Stream target, ProgressCallback progress)
     {
         long size = SizeOf(series, file);
         using var source = new HashedReader(series.Open(file.Name), series.PathOf(file.Name));

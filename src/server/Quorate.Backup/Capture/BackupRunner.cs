@@ -12,7 +12,7 @@ namespace Quorate.Backup.Capture;
 /// new one when it is not.
 /// </summary>
 /// <param name="store">Claimed with <see cref="BackupCatalog.Claim"/>.</param>
-internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunReport report)
+internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options, RunReport report)
 {
     private readonly FailureLog _failures = new(report);
     private OpenSeries? _open;
@@ -176,7 +176,7 @@ internal sealed class BackupRunner(IBackupStore store, RunOptions options, RunRe
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),
             ("after-revision", end.Revision), ("current-revision", head.Revision));
-        var backlog = new Backlog(now with { Wall = end.CompleteUntil }, head.Revision, options.Tick);
+        var backlog = new LagTracker(now with { Wall = end.CompleteUntil }, head.Revision, options.Tick);
         backlog.Check(asked, head.Revision, end.Revision);
         await new ChangeFollower(run, source, series, writer, jobs, backlog).RunAsync(watch, cancellation).ConfigureAwait(false);
     }

@@ -10,7 +10,7 @@ namespace Quorate.Backup.Capture;
 /// Watches one member, and appends the changes that it reports to a series, until something fails or the backup is cancelled.
 /// </summary>
 internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
-    LongJobs jobs, Backlog backlog)
+    LongJobs jobs, LagTracker backlog)
 {
     /// <summary>
     /// If nothing changes, an empty segment is still saved after this many save intervals. It records that the backup was

@@ -3,7 +3,7 @@ using Quorate.Backup.Stores;
 namespace Quorate.Backup.Capture;
 
 /// <summary>The objects that the parts of a running backup share. They outlast each connection to a member.</summary>
-internal sealed record RunContext(IBackupStore Store, RunOptions Options, RunReport Report, BackupClock Clock)
+internal sealed record RunContext(IBackupStore Store, BackupRunOptions Options, RunReport Report, BackupClock Clock)
 {
     public Retention Retention { get; } = new(Store, Options.Keep, Clock, Report);
 

@@ -56,7 +56,7 @@ internal abstract class RunReport
     /// <summary>Reports the last revision that was received, and the last one that is saved.</summary>
     public abstract void ShowRevision(long received, long saved);
 
-    /// <summary>Reports how far the work on a snapshot is, in bytes; see <see cref="Archive.ShowProgress"/>.</summary>
+    /// <summary>Reports how far the work on a snapshot is, in bytes; see <see cref="Archive.ProgressCallback"/>.</summary>
     public abstract void ShowSnapshot(string step, long done, long total);
 
     protected abstract void Write(LogLevel level, string message, (string Key, object? Value)[] fields);

@@ -21,7 +21,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
     /// <exception cref="IOException">The disk is full or fails, or the snapshot is damaged.</exception>
     /// <exception cref="RpcException">The member was lost.</exception>
     public static async Task<SnapshotDownload> RunAsync(SourceMember source, IBackupStore store, BackupClock clock,
-        AuthAndMembers? known, ShowProgress progress, CancellationToken cancellation)
+        AuthAndMembers? known, ProgressCallback progress, CancellationToken cancellation)
     {
         string name = $"the snapshot of {source.Endpoint}";
         AuthAndMembers before = await AuthAndMembersReader.ReadAsync(source, known, clock, cancellation).ConfigureAwait(false);
@@ -61,7 +61,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
     }
 
     /// <summary>Writes the whole snapshot into the store.</summary>
-    public void CopyTo(NewFile target, ShowProgress progress, CancellationToken cancellation) =>
+    public void CopyTo(NewFile target, ProgressCallback progress, CancellationToken cancellation) =>
         Read(File.Stream, File.Stream.Length, "saving the base snapshot", target.Write, progress, cancellation);
 
     public void Dispose()
@@ -70,7 +70,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
         AccountRows?.Dispose();
     }
 
-    private static void CheckHash(FileStream file, string name, ShowProgress progress, CancellationToken cancellation)
+    private static void CheckHash(FileStream file, string name, ProgressCallback progress, CancellationToken cancellation)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         Read(file, file.Length - SHA256.HashSizeInBytes, "checking the snapshot", hash.AppendData, progress, cancellation);
@@ -82,8 +82,8 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
         }
     }
 
-    private static void Read(FileStream file, long length, string step, Action<ReadOnlySpan<byte>> take, ShowProgress progress,
-        CancellationToken cancellation)
+    private static void Read(FileStream file, long length, string step, Action<ReadOnlySpan<byte>> take,
+        ProgressCallback progress, CancellationToken cancellation)
     {
         var part = new byte[1 << 20];
         for (file.Position = 0; file.Position < length; progress(step, file.Position, length))

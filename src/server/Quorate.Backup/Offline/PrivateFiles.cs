@@ -2,11 +2,11 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Offline;
 
-/// <summary>Opens files as <see cref="PrivateFile"/>s, so that work on a database leaves the disk as it is.</summary>
+/// <summary>Opens files as <see cref="InMemoryFileCopy"/>s, so that work on a database leaves the disk as it is.</summary>
 /// <param name="patience">How long to try to read a file that a running member changes; 0 for without end.</param>
 internal sealed class PrivateFiles(TimeSpan patience) : IFileSystem
 {
-    public IFile Open(string path, OpenMode mode) => PrivateFile.Open(path, patience);
+    public IFile Open(string path, OpenMode mode) => InMemoryFileCopy.Open(path, patience);
 
     public bool FileExists(string path) => File.Exists(path);
 

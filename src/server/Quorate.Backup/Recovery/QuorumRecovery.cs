@@ -17,7 +17,7 @@ internal static class QuorumRecovery
     /// <exception cref="BackupException">A member of the old cluster may still run.</exception>
     public static void CheckStopped(SurvivingMembers survivors, IReadOnlyList<string> answering)
     {
-        if (survivors.Reports.FirstOrDefault(report => PrivateFile.IsInUse($"{report.Path}/member/snap/db")) is { } running)
+        if (survivors.Reports.FirstOrDefault(report => InMemoryFileCopy.IsInUse($"{report.Path}/member/snap/db")) is { } running)
         {
             throw new BackupException(
                 $"a member runs on {running.Path}: stop it first, or there would be two clusters");

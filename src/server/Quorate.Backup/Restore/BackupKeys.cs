@@ -20,7 +20,7 @@ internal static class BackupKeys
     /// <param name="maxBytes">The memory for sorting keys. More keys need more passes over the database.</param>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
     public static IEnumerable<KeyValue> Read(RestorePoint point, ByteString key, ByteString rangeEnd,
-        ShowProgress? progress = null, long maxBytes = 48 << 20)
+        ProgressCallback? progress = null, long maxBytes = 48 << 20)
     {
         progress ??= (_, _, _) => { };
         BackupSeries series = point.History;

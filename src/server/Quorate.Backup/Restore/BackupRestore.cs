@@ -69,7 +69,7 @@ internal static class BackupRestore
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
     public static Result Run(BackupCatalog catalog, RestorePlan plan, RestoreTarget target, NewCluster cluster,
-        ShowProgress progress)
+        ProgressCallback progress)
     {
         BackupSeries series = catalog.Find(FileNames.OfHistory(plan.History)).Until(plan.LastSegment);
         BaseFile? chosen = plan.BaseRevision == 0 ? null : new BaseFile(plan.BaseRevision, plan.BaseSegment);

@@ -10,7 +10,8 @@ internal static class BaseChoice
     /// <param name="notes">Receives a line for each damaged snapshot that is skipped.</param>
     /// <exception cref="BackupException">The series has no suitable snapshot.</exception>
     /// <exception cref="DamagedBackupException">All are damaged.</exception>
-    public static BaseFile Copy(RestorePoint point, BaseFile? chosen, Stream target, List<string> notes, ShowProgress progress)
+    public static BaseFile Copy(RestorePoint point, BaseFile? chosen, Stream target, List<string> notes,
+        ProgressCallback progress)
     {
         BaseFile[] candidates = [.. Candidates(point).Where(file => chosen is null || file == chosen)];
         for (int index = 0; index < candidates.Length; index++)

@@ -36,7 +36,7 @@ internal sealed class ChangeReplay
     /// <param name="metadata">Gets the other records; null if only keys matter.</param>
     /// <exception cref="DamagedBackupException">The changes cannot be read, or one is missing.</exception>
     public static ChangeReplay Run(BackupSeries series, BaseFile start, long to, long keptFrom, Backend backend,
-        MetadataReplay? metadata, ShowProgress progress)
+        MetadataReplay? metadata, ProgressCallback progress)
     {
         var replay = new ChangeReplay(backend, start.Revision, to, keptFrom);
         Segment[] segments = [.. series.Segments.Where(segment => segment.Through > start.Revision

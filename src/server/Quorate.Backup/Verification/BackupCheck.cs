@@ -10,7 +10,7 @@ internal static class BackupCheck
     /// <param name="maxAge">With it, a latest state that is older, or is of an unexpected cluster, is a fault too.</param>
     /// <param name="say">Gets the findings, a line at a time.</param>
     public static IReadOnlyList<string> Run(BackupCatalog catalog, TimeSpan? maxAge, TimeProvider time, Action<string> say,
-        ShowProgress progress)
+        ProgressCallback progress)
     {
         // Take the time for the age of the backup now. The check may take long, and it sees only the files that were listed
         // before it began.

@@ -16,12 +16,12 @@ namespace Quorate.Backup.Verification;
 internal sealed class SeriesCheck
 {
     private readonly BackupSeries _series;
-    private readonly ShowProgress _progress;
+    private readonly ProgressCallback _progress;
     private readonly List<string> _faults = [];
     private readonly List<ClusterHash> _hashes = [];
     private readonly HashSet<string> _namedBases = [];
 
-    private SeriesCheck(BackupSeries series, ShowProgress progress) => (_series, _progress) = (series, progress);
+    private SeriesCheck(BackupSeries series, ProgressCallback progress) => (_series, _progress) = (series, progress);
 
     /// <summary>A message for each damaged file, each gap and each hash that differs.</summary>
     public IReadOnlyList<string> Faults => [.. _faults.Distinct()];
@@ -32,7 +32,7 @@ internal sealed class SeriesCheck
     public long MatchedRevision { get; private set; }
 
     /// <exception cref="IOException">The store fails, or there is no room for a temporary database.</exception>
-    public static SeriesCheck Run(BackupSeries series, ShowProgress progress)
+    public static SeriesCheck Run(BackupSeries series, ProgressCallback progress)
     {
         var check = new SeriesCheck(series, progress);
         check.CheckSegments();

@@ -16,7 +16,7 @@ internal sealed class BackupInProcess : RunReport, IAsyncDisposable
     private long _received;
     private volatile bool _takesSnapshot;
 
-    public BackupInProcess(StoreOptions place, RunOptions options, Action<string> log)
+    public BackupInProcess(StoreOptions place, BackupRunOptions options, Action<string> log)
     {
         _log = log;
         Prepare();

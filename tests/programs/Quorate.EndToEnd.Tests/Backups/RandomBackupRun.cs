@@ -235,8 +235,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private void Heal()
     {
         Note(_backup is null ? "start the backup" : "the store works");
-        var options = new RunOptions([_cluster.Options], TimeSpan.FromMilliseconds(2 * Tick), TimeSpan.FromMilliseconds(Keep / 3),
-            TimeSpan.FromMilliseconds(Keep));
+        var options = new BackupRunOptions([_cluster.Options], TimeSpan.FromMilliseconds(2 * Tick),
+            TimeSpan.FromMilliseconds(Keep / 3), TimeSpan.FromMilliseconds(Keep));
         _backup ??= new BackupInProcess(_place, options with { Time = _clock }, Note);
         _backup.Store.Heal();
     }

@@ -50,7 +50,7 @@ public sealed class TimeTests
     [Fact]
     public void A_lagging_backup_covers_a_point_in_time_only_after_receiving_all_earlier_revisions()
     {
-        var backlog = new Backlog(At(0), first: 1, TimeSpan.FromSeconds(1));
+        var backlog = new LagTracker(At(0), first: 1, TimeSpan.FromSeconds(1));
         backlog.Check(At(1), revision: 1, received: 1);
         backlog.Check(At(2), revision: 50, received: 1);
         Assert.Equal(0, backlog.NotBefore(2, At(2)));

@@ -57,7 +57,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     public override async Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
     {
         AuthUserAddRequest logged = request.Clone();
-        AuthNames.CheckSize(request.Name, "user");
+        AuthNameLimit.CheckSize(request.Name, "user");
         CheckHashCanBeLogged(request.HashedPassword);
         if (logged.Options?.NoPassword != true && LogsHashes)
         {
@@ -112,7 +112,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
 
     public override Task<AuthRoleAddResponse> RoleAdd(AuthRoleAddRequest request, ServerCallContext context)
     {
-        AuthNames.CheckSize(request.Name, "role");
+        AuthNameLimit.CheckSize(request.Name, "role");
         return ProposeAsync(new InternalRaftRequest { AuthRoleAdd = request }, context,
             static (AuthRoleAddResponse response) => response.Header);
     }

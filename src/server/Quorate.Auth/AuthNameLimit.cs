@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Text;
 using Grpc.Core;
 using Quorate.Storage.Bolt;
@@ -6,8 +5,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Auth;
 
 /// <summary>Limits the length of user and role names, which are keys in the database.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class AuthNames
+internal static class AuthNameLimit
 {
     /// <summary>The maximum length, in bytes of UTF-8.</summary>
     public const int MaxSize = BoltWriteBucket.MaxKeySize;

@@ -9,7 +9,7 @@ namespace Quorate.Backup.Offline;
 /// A database file as a private copy in the memory of this process. What is written to it never reaches the disk, and no copy is
 /// made on the disk. If a running member uses the file, it is read as a whole between two of that member's commits.
 /// </summary>
-internal sealed unsafe partial class PrivateFile : IFile
+internal sealed unsafe partial class InMemoryFileCopy : IFile
 {
     private const int SharedLock = 1;
     private const int WithoutWaiting = 4;
@@ -31,7 +31,7 @@ internal sealed unsafe partial class PrivateFile : IFile
     private readonly long _room;
     private bool _isDisposed;
 
-    private PrivateFile(LocalFile file)
+    private InMemoryFileCopy(LocalFile file)
     {
         _file = file;
         Length = file.Length;
@@ -59,13 +59,13 @@ internal sealed unsafe partial class PrivateFile : IFile
     /// Opens an existing file. Throws a <see cref="BackupException"/> if a member changes it faster than it can be read.
     /// </summary>
     /// <param name="patience">How long to keep trying to read a file that a member changes; 0 for no limit.</param>
-    public static PrivateFile Open(string path, TimeSpan patience)
+    public static InMemoryFileCopy Open(string path, TimeSpan patience)
     {
         var source = (LocalFile)s_files.Open(path, OpenMode.Read);
-        PrivateFile? file = null;
+        InMemoryFileCopy? file = null;
         try
         {
-            file = new PrivateFile(source);
+            file = new InMemoryFileCopy(source);
             if (!TryExcludeMember(source))
             {
                 file.ReadBetweenCommits(patience);
@@ -269,7 +269,7 @@ internal sealed unsafe partial class PrivateFile : IFile
 
         public void Dispose()
         {
-            // There is nothing to release, because the memory belongs to the PrivateFile.
+            // There is nothing to release, because the memory belongs to the InMemoryFileCopy.
         }
     }
 }

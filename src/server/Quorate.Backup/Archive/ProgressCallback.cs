@@ -3,4 +3,4 @@ namespace Quorate.Backup.Archive;
 /// <summary>Tells an operator how far a long piece of work is.</summary>
 /// <param name="step">What is being done, such as "copying the base snapshot"; empty when the work is over.</param>
 /// <param name="total">0 if the step cannot be measured.</param>
-internal delegate void ShowProgress(string step, long done = 0, long total = 0);
+internal delegate void ProgressCallback(string step, long done = 0, long total = 0);

@@ -9,7 +9,7 @@ namespace Quorate.Backup.Capture;
 /// </summary>
 /// <param name="complete">The moment before which all changes have been received.</param>
 /// <param name="first">The revision that the cluster had when the backup connected.</param>
-internal sealed class Backlog(BackupTime complete, long first, TimeSpan tick)
+internal sealed class LagTracker(BackupTime complete, long first, TimeSpan tick)
 {
     private readonly Queue<(BackupTime Time, long Revision)> _waiting = new();
 

@@ -7,7 +7,7 @@ namespace Quorate.Backup.Capture;
 /// <param name="SaveInterval">How long a change may wait until it is saved.</param>
 /// <param name="BaseInterval">The time between two base snapshots.</param>
 /// <param name="Keep">How far back every moment can be restored; null for without end.</param>
-internal sealed record RunOptions(IReadOnlyList<EtcdClientOptions> Sources, TimeSpan SaveInterval, TimeSpan BaseInterval,
+internal sealed record BackupRunOptions(IReadOnlyList<EtcdClientOptions> Sources, TimeSpan SaveInterval, TimeSpan BaseInterval,
     TimeSpan? Keep)
 {
     /// <summary>The host's clock, and all timers.</summary>

@@ -10,7 +10,7 @@ namespace Quorate.Backup.Offline;
 
 /// <summary>Changes the database in the data directory of a stopped member (spec 07 §12.4, §12.5).</summary>
 /// <param name="timeout">How long to wait while another process uses the database; 0 for no limit.</param>
-internal sealed class DataDirectory(string directory, TimeSpan timeout, EtcdLog log)
+internal sealed class DatabaseEditor(string directory, TimeSpan timeout, EtcdLog log)
 {
     private readonly string _path = $"{directory}/member/snap/db";
 
