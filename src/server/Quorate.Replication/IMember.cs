@@ -27,7 +27,9 @@ public interface IMember
 
     ClusterView Cluster { get; }
 
-    /// <summary>Like <see cref="ClusterView.HasMembersOf34"/>, but also before the cluster version is decided.</summary>
+    /// <summary>
+    /// Whether some members may run etcd 3.4. Before the cluster version is decided, the versions that peers report answer that.
+    /// </summary>
     internal bool KnowsMembersOf34 => Cluster.HasMembersOf34;
 
     Keyspace Keyspace { get; }
@@ -69,7 +71,10 @@ public interface IMember
     /// </summary>
     IReadOnlyList<string> Warnings => [];
 
-    /// <summary>Whether the member's keys differ from those of its peers.</summary>
+    /// <summary>
+    /// What the member has found by comparing its keys with those of its peers, and whether it has stopped serving because of
+    /// that.
+    /// </summary>
     internal DivergenceState Divergence => new();
 
     /// <summary>The parts of the member that make no progress now.</summary>
@@ -78,7 +83,10 @@ public interface IMember
     /// <summary>How many more members the cluster can lose and what needs attention, as this member sees it.</summary>
     internal ClusterVerdict Verdict => new([], LeaderId != 0);
 
-    /// <summary>What this member contributes to the verdicts of clients and peers. Each call returns a new message.</summary>
+    /// <summary>
+    /// This member's report on its own health and connections, from which clients and peers judge the cluster. Each call returns
+    /// a new message.
+    /// </summary>
     internal Protocol.Verdicts.ContactListResponse Report => new();
 
     /// <inheritdoc cref="Findings.ReplacementDue"/>

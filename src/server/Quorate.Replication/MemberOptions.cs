@@ -36,7 +36,9 @@ public sealed partial record MemberOptions
     /// <summary>Whether the first start joins an existing cluster.</summary>
     public bool JoinsExisting { get; init; }
 
-    /// <summary>Whether the member has --join, so that it gets its id by itself.</summary>
+    /// <summary>
+    /// Whether the member has --join, so that it obtains its id from the cluster without an operator's <c>member add</c>.
+    /// </summary>
     internal bool UsesJoin => JoinChecksum is not null;
 
     internal uint? JoinChecksum { get; init; }
@@ -63,10 +65,10 @@ public sealed partial record MemberOptions
 
     internal long LeaderPriority { get; init; }
 
-    /// <summary>Whether the member has --join-as-learner.</summary>
+    /// <summary>Whether the member has --join-as-learner, so that it never asks to be promoted to a voter.</summary>
     internal bool StaysLearner { get; init; }
 
-    /// <summary>Whether the member has --voters.</summary>
+    /// <summary>Whether the member has --voters, so that it waits as a spare while the cluster has enough voters.</summary>
     internal bool CanBeSpare { get; init; }
 
     /// <summary>Whether the member runs inside an application, which would not start it again as a spare.</summary>
@@ -125,9 +127,9 @@ public sealed partial record MemberOptions
     }
 
     /// <summary>
-    /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. It should be
-    /// above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is a
-    /// third of the heap, as far as there is room.
+    /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. Above it, the
+    /// follower drops appends. It should be above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps
+    /// needs a snapshot. The default is the log's share of the <see cref="Heap"/>.
     /// </summary>
     public long MaxBacklogBytes { get => field > 0 ? field : Heap.LimitOf(HeapPart.Log); init; }
 
@@ -154,7 +156,9 @@ public sealed partial record MemberOptions
 
     public int MaxWals { get; init; } = 5;
 
-    /// <summary>The time between commits of the database. Unless a positive one is set, small batches may wait longer.</summary>
+    /// <summary>
+    /// The time between commits of the database. If no positive value is set, it is 100 ms, and a small batch may wait up to 2 s.
+    /// </summary>
     public TimeSpan BackendBatchInterval
     {
         get => HasBatchInterval ? field : TimeSpan.FromMilliseconds(100);
@@ -177,20 +181,26 @@ public sealed partial record MemberOptions
 
     public int CompactionBatchLimit { get; init; } = 1000;
 
-    /// <summary>The pause between two steps of a compaction.</summary>
+    /// <summary>
+    /// The minimum pause after a compaction has scanned <see cref="CompactionBatchLimit"/> rows. After a step with fewer rows,
+    /// the minimum is proportionally shorter. While clients write, the pause may be longer.
+    /// </summary>
     public TimeSpan CompactionSleepInterval { get; init; } = TimeSpan.FromMilliseconds(10);
 
     /// <summary>A start defragments the database if that frees at least this number of bytes; 0 for never.</summary>
     public long BootstrapDefragThresholdBytes { get; init; }
 
-    /// <summary>Whether an overloaded member still accepts revocations of leases (a feature gate of 3.7).</summary>
+    /// <summary>
+    /// Whether revocations of leases are accepted up to twice the backlog of unapplied entries at which other requests are
+    /// refused (a feature gate of etcd 3.7).
+    /// </summary>
     public bool PriorityRequest { get; init; }
 
     public TimeSpan DowngradeCheckInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The key index is stored again when a start would have to read more than this many bytes of rows to bring it up to date.
-    /// That happens at most once per <see cref="StoredIndexInterval"/>, unless several times as many bytes have accumulated.
+    /// The key index is saved to disk again when a start would have to read more than this many bytes of database rows to update
+    /// it. That happens at most once per <see cref="StoredIndexInterval"/>, or more often at four times as many bytes.
     /// </summary>
     public long StoredIndexBytes { get; init; } = 64L * 1024 * 1024;
 
@@ -212,7 +222,7 @@ public sealed partial record MemberOptions
 
     public IFileSystem Files { get; init; } = LocalFileSystem.Instance;
 
-    /// <summary>The space on the disk. It is null except in the options that a started member has.</summary>
+    /// <summary>Tracks the free and the reserved disk space. It is null except in the options of a started member.</summary>
     internal DiskSpace? Disk => (Files as ReservingFileSystem)?.Space;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
@@ -264,7 +274,10 @@ public sealed partial record MemberOptions
 
     internal DivergenceMode DivergenceMode { get; init; }
 
-    /// <summary>The time between two comparisons with a Go member. Those that scan a large database are rarer.</summary>
+    /// <summary>
+    /// The time between two rounds in which this member compares its keys with those of a member that runs Go etcd. On a large
+    /// database, only some of the rounds compute hashes: see <see cref="DivergenceHashBytes"/>.
+    /// </summary>
     internal TimeSpan DivergenceInterval { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
@@ -282,10 +295,15 @@ public sealed partial record MemberOptions
     /// <summary>Receives each log line: level, message, fields.</summary>
     public Action<LogLevel, string, IReadOnlyList<(string Key, object? Value)>>? Log { get; init; }
 
-    /// <summary>Observes the member's tasks. Unless it is set, each start of a member creates one.</summary>
+    /// <summary>
+    /// Runs the member's background tasks and handles their failures. Unless it is set, each start of a member creates one.
+    /// </summary>
     internal Supervisor Supervisor { get; init; } = Supervisor.Default;
 
-    /// <summary>How long the output of the log has not accepted the present line; null if the log cannot stall.</summary>
+    /// <summary>
+    /// Returns how long the current line of the text log has been waiting to be written, which reveals a stalled reader. The
+    /// property is null if that output cannot stall.
+    /// </summary>
     public Func<TimeSpan>? LogStepDuration { get; init; }
 
     internal MemberRecord Record => new(Files, DataDirectory);

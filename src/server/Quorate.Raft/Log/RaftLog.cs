@@ -362,7 +362,7 @@ public sealed class RaftLog
         return index;
     }
 
-    /// <summary>The payload and an estimate of the overhead per entry, in bytes.</summary>
+    /// <summary>Estimates the memory of an entry in bytes: its payload plus a fixed overhead.</summary>
     private static long InMemory(in Entry entry) => entry.Data.Length + 64;
 
     private void RemoveEntries(int start, int count)

@@ -33,7 +33,10 @@ public sealed class Message
 
     public ulong RejectHint { get; init; }
 
-    /// <summary>In heartbeats, bytes that the receiver sends back. In vote requests, the mark of a leadership transfer.</summary>
+    /// <summary>
+    /// In a heartbeat, bytes that the receiver echoes to confirm pending reads. In a vote request, the mark of a leadership
+    /// transfer, which makes voters answer although they still hear from their leader.
+    /// </summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
     public override string ToString()

@@ -50,7 +50,9 @@ public sealed class Progress(Inflights inflights, ulong next)
         _ => true,
     };
 
-    /// <summary>How often this leader has chosen the member as its successor.</summary>
+    /// <summary>
+    /// How often this leader has chosen the member as its successor. Members with a lower count are tried first.
+    /// </summary>
     internal int Handovers { get; set; }
 
     /// <summary>

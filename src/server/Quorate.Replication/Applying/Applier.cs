@@ -102,8 +102,8 @@ internal sealed class Applier : Worker
     public ReplicatedState ReplicatedState { get; }
 
     /// <summary>
-    /// Whether the applier is applying entries or installing a snapshot. However long that takes, a restart would only repeat it.
-    /// Any thread may read it.
+    /// Whether the applier is applying entries or installing a snapshot. A stall during that work is not reported as needing a
+    /// restart, because the restart would only repeat the work. Any thread may read it.
     /// </summary>
     public bool IsApplying => _isApplying;
 

@@ -19,7 +19,7 @@ namespace Quorate.Replication.Applying;
 /// <param name="describe">Returns the state at the last applied entry.</param>
 internal sealed class BatchPolicy(MemberContext local, Backend backend, DatabaseCommitter committer, Func<CapturedState> describe)
 {
-    /// <summary>The size of rows at which a batch is committed.</summary>
+    /// <summary>A batch is full, and is committed without further delay, once its changed rows take this many bytes.</summary>
     private const int BatchBytes = 4 << 20;
 
     /// <summary>
@@ -58,7 +58,10 @@ internal sealed class BatchPolicy(MemberContext local, Backend backend, Database
     /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
     public bool MustCommit => _captures.Count > 0 || IsFull;
 
-    /// <summary>The time until the current batch is old enough, negative if it is overdue; null if none can be closed.</summary>
+    /// <summary>
+    /// The time until the current batch must be committed because of its age; negative if that is overdue. It is null if the
+    /// batch is empty or another commit is running.
+    /// </summary>
     public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle ? TimeLeft() : null;
 
     /// <summary>
@@ -75,7 +78,10 @@ internal sealed class BatchPolicy(MemberContext local, Backend backend, Database
     /// </summary>
     private int ManyBatches => local.Disk.IsLow ? 4 : 10;
 
-    /// <summary>Like <see cref="Applier.Capture"/>, on the applier's thread.</summary>
+    /// <summary>
+    /// Queues an action that receives the applied state once the database is committed at that state. Only the applier's thread
+    /// may call it; other threads use <see cref="Applier.Capture"/>.
+    /// </summary>
     public void Capture(Action<CapturedState> use) => _captures.Add(use);
 
     public void FreezeIfDue()

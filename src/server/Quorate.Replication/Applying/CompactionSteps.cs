@@ -13,7 +13,9 @@ namespace Quorate.Replication.Applying;
 internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer,
     BatchPolicy batches)
 {
-    /// <summary>The number of keys whose old revisions one step removes. Writes wait for it, some 0.2 ms.</summary>
+    /// <summary>
+    /// The number of keys whose old revisions one step removes. It is small, because writes wait for each step, about 0.2 ms.
+    /// </summary>
     private const int KeysCompacted = 256;
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(1);

@@ -15,11 +15,15 @@ namespace Quorate.Replication.Applying;
 internal sealed class DatabaseCommitter : Worker
 {
     /// <summary>
-    /// Pages of 4 KiB that one background step moves to shrink the file. Ten steps a second move at most 2.5 MiB.
+    /// The number of database pages that one background step moves to shrink the file. With pages of 4 KiB and ten steps a
+    /// second, that is at most 2.5 MiB a second.
     /// </summary>
     private const int BackgroundPages = 64;
 
-    /// <summary>The number of pages that are checked in one step, if the start did not check all.</summary>
+    /// <summary>
+    /// The number of database pages that one background step checks for damage. A start that loads the stored key index leaves
+    /// this check to the background.
+    /// </summary>
     private const int PagesChecked = 256;
 
     private static readonly TimeSpan s_leastPause = TimeSpan.FromMilliseconds(2);

@@ -66,7 +66,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             ?? throw EtcdErrors.NoSpace.With("no disk space to record the deletion: compact, and delete fewer keys at once");
     }
 
-    /// <summary>Whether a request needs these checks at all. Most do not.</summary>
+    /// <summary>
+    /// Whether a request must pass <see cref="CheckAsync"/> and <see cref="ClaimSpaceAsync"/> before it is proposed. Most need
+    /// neither.
+    /// </summary>
     public bool MustCheck(InternalRaftRequest request) => MayLackSpace(local.Options, stores.Alarms.All, request)
         || (request.Txn is { } txn ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
             : stores.Auth.IsEnabled && HasOldMembers(Cluster));

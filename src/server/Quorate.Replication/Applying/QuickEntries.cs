@@ -4,7 +4,10 @@ using Quorate.Raft;
 
 namespace Quorate.Replication.Applying;
 
-/// <summary>Recognises entries that are applied in less time than another thread takes to wake up.</summary>
+/// <summary>
+/// Recognises entries that are applied in less time than the applier's thread takes to wake up. The thread that queues such
+/// entries applies them itself.
+/// </summary>
 internal static class QuickEntries
 {
     private const int MaxEntries = 16;

@@ -18,8 +18,8 @@ namespace Quorate.Replication.Applying;
 internal sealed class ReplicatedState
 {
     /// <summary>
-    /// Old states that slow readers hold may keep this many eighths of the space from <see cref="SpaceOf"/>. Writes have the rest
-    /// until those readers are ended.
+    /// The database pages that slow readers keep from being reused may take this many eighths of the space from
+    /// <see cref="SpaceOf"/>. Beyond that, such readers are ended; the rest of the space is for the writes until then.
     /// </summary>
     private const int OldStateEighths = 7;
 

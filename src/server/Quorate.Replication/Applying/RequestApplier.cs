@@ -232,7 +232,10 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         or { AuthRoleAdd: not null } or { AuthRoleDelete: not null } or { AuthRoleGet: not null } or { AuthRoleList: not null }
         or { AuthRoleGrantPermission: not null } or { AuthRoleRevokePermission: not null };
 
-    /// <summary>Checks in this order: corrupt cluster, space, permissions (spec 03 §4.1).</summary>
+    /// <summary>
+    /// Throws if a write must be refused. The order of the checks decides which error the client gets: a CORRUPT alarm, then a
+    /// NOSPACE alarm if the write needs space, then the user's permissions (spec 03 §4.1).
+    /// </summary>
     private void Admit(InternalRaftRequest request, bool costs)
     {
         if (alarms.HasCorrupt)

@@ -31,10 +31,15 @@ internal sealed class Snapshots(MemberContext local, ReplicatedState stores, Boo
     private long _bytesSinceSnapshot = start.AppliedBytes;
     private bool _mustSnapshot;
 
-    /// <summary>Makes the next snapshot due, however few entries it replaces.</summary>
+    /// <summary>
+    /// Makes the next call of <see cref="SaveIfDue"/> save a snapshot, however few entries were applied since the last one.
+    /// </summary>
     public void Force() => _mustSnapshot = true;
 
-    /// <summary>Called after some entries were applied.</summary>
+    /// <summary>
+    /// Begins to save a snapshot if enough entries or bytes were applied since the last one, if that lets a log file be deleted
+    /// on a nearly full disk, or after <see cref="Force"/>. The applier calls it after each batch of entries.
+    /// </summary>
     /// <param name="bytes">The size of these entries.</param>
     public void SaveIfDue(ulong applied, long bytes)
     {

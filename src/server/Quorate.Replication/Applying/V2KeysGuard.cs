@@ -11,7 +11,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
 {
     private bool _hasReported;
 
-    /// <summary>Checks an entry of the v2 API that has no counterpart in the v3 API.</summary>
+    /// <summary>Stops a joining member, or logs the loss on a serving one, if an entry writes a key of the v2 API.</summary>
     public void Check(in Entry entry)
     {
         if (!local.Options.DropsV2Keys && V2Keys.AreWrittenBy(entry))

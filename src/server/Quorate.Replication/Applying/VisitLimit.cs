@@ -7,7 +7,7 @@ namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Limits how many keys the comparisons and deletions of a writing transaction visit, because all writes of the cluster wait for
-/// that. Deleted keys count until they are compacted. Visiting every key twice is always allowed.
+/// that. The limit is twice the number of keys in the store, plus a million. Deleted keys count until they are compacted.
 /// </summary>
 internal static class VisitLimit
 {

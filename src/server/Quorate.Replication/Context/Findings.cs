@@ -12,7 +12,10 @@ internal sealed class Findings(MemberLog log)
     private readonly Dictionary<string, Concern[]> _byCheck = [];
     private readonly Dictionary<string, Func<Concern, bool>?> _conditions = [];
 
-    /// <summary>The state of the cluster secret, from which the verdict finds the progress of a rotation.</summary>
+    /// <summary>
+    /// This member's report on its cluster secret. Comparing the reports of all members shows how far a rotation of the secret
+    /// has come.
+    /// </summary>
     public SecretReport? Secret { get; set; }
 
     /// <summary>

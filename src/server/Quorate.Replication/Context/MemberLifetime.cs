@@ -46,10 +46,10 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
     /// <summary>Records that the member was removed from the cluster. Returns false if that was already known.</summary>
     public bool TrySetRemoved() => Interlocked.Exchange(ref _isRemoved, 1) == 0;
 
-    /// <summary>Keeps the first error.</summary>
+    /// <summary>Stores an error as the <see cref="Failure"/>, unless an earlier one is stored.</summary>
     public void RecordFailure(Exception error) => Failure ??= error;
 
-    /// <summary>Ends the member because of an error. It can be called when the process has run out of memory.</summary>
+    /// <summary>Ends the member because of an error, which may be that the process is out of memory.</summary>
     public void Fail(string what, Exception error)
     {
         RecordFailure(error);
@@ -128,7 +128,7 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
     {
         if (hasThreads)
         {
-            // A peer can report a removal before all threads are started.
+            // Wait until all threads are started, because a peer's report of this member's removal can end it during its start.
             await _running.Task.ConfigureAwait(false);
             await _ending.CancelAsync().ConfigureAwait(false);
         }

@@ -26,7 +26,10 @@ internal sealed class MemberLog(Action<LogLevel, string, IReadOnlyList<(string K
 
     public (string Key, object? Value) Cluster => ("cluster-id", ClusterId);
 
-    /// <summary>Logs the failure of a write that must not end the member, for example because its disk is full.</summary>
+    /// <summary>
+    /// Runs a write to a file whose failure must not end the member. If it fails, as on a full disk, this logs the error and
+    /// returns false.
+    /// </summary>
     internal bool TryStore(string failure, Action write)
     {
         try

@@ -33,13 +33,19 @@ internal sealed class MemberState
     /// </summary>
     public ulong LastingBacklog { get => Volatile.Read(ref _lastingBacklog); set => Volatile.Write(ref _lastingBacklog, value); }
 
-    /// <summary>The bytes that may still be applied before the applier is close to waiting for the committer.</summary>
+    /// <summary>
+    /// How many more bytes may be applied before the applier is close to waiting for a database commit. The member loop holds
+    /// back the proposals of callers that write much when this reaches 0.
+    /// </summary>
     public long BatchRoom { get => Volatile.Read(ref _batchRoom); set => Volatile.Write(ref _batchRoom, value); }
 
     /// <summary>Timestamp at which this member learned of the current leader.</summary>
     public long LeaderSince { get => Volatile.Read(ref _leaderSince); set => Volatile.Write(ref _leaderSince, value); }
 
-    /// <summary>How late timers on the thread pool have recently fired. The checks of the peers write it.</summary>
+    /// <summary>
+    /// How late timers on the thread pool have recently fired, in milliseconds, which measures a lack of CPU. The task that polls
+    /// the peers writes it.
+    /// </summary>
     public long SchedulingDelayMs { get => Volatile.Read(ref _delayMs); set => Volatile.Write(ref _delayMs, value); }
 
     public bool Leads { get => Volatile.Read(ref _leads); set => Volatile.Write(ref _leads, value); }

@@ -20,7 +20,9 @@ internal sealed class SilenceClock(MemberContext local)
 
     private TimeProvider Time => local.Options.Time;
 
-    /// <summary>Whether the member has lacked a leader, or has been suspended.</summary>
+    /// <summary>
+    /// Whether the last tick with a known leader is too long ago, because there was no leader or the process was suspended.
+    /// </summary>
     private bool IsInOutage =>
         Time.GetElapsedTime(Volatile.Read(ref _hadLeaderAt)) > GapElections * local.Options.ElectionTimeout;
 

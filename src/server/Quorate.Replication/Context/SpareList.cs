@@ -4,8 +4,8 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Context;
 
 /// <summary>
-/// The spares that have lately offered themselves to this member, and the hosts that are to leave. Both are repeated by their
-/// callers, so nothing is stored, and nothing outlasts a reboot of all hosts. Thread-safe.
+/// The spares that have recently offered themselves to this member, and the hosts that an operator is draining. Spares and
+/// <c>member drain</c> repeat their requests, so the lists are kept only in memory. Thread-safe.
 /// </summary>
 internal sealed class SpareList(MemberContext local)
 {
@@ -97,7 +97,10 @@ internal sealed class SpareList(MemberContext local)
 
     public void NoteStall(ClusterMember learner) => learner.PeerUrls.ToList().ForEach(url => Remember(_stalls, url));
 
-    /// <summary>Whether somebody still waits for the drain of a host.</summary>
+    /// <summary>
+    /// Whether a host's drain was requested within the given time, by default <see cref="Lifetime"/>. The drain command repeats
+    /// its request as long as it runs.
+    /// </summary>
     public bool IsDraining(string name, TimeSpan? within = null) => AgeOf(_drains, name) < (within ?? Lifetime);
 
     public bool WasDraining(string name) => AgeOf(_drains, name) is not null;

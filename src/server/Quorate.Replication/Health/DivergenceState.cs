@@ -18,7 +18,7 @@ internal sealed class DivergenceState
     /// <summary>One sentence for each peer whose keys differ, while this member keeps serving.</summary>
     public IReadOnlyList<string> Warnings { get => _warnings; set => _warnings = value; }
 
-    /// <summary>What clients are told once <see cref="Reason"/> is set.</summary>
+    /// <summary>The error with which calls of clients are refused once <see cref="Reason"/> is set.</summary>
     public EtcdException Error => new(EtcdErrors.MemberDiverged.Code, $"{EtcdErrors.MemberDiverged.Message}: {_reason}");
 
     public void StopServing(string reason)

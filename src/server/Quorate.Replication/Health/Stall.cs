@@ -26,8 +26,8 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     public static IReadOnlyList<string> Parts { get; } = [Disk, LogOutput, Progress];
 
     /// <summary>
-    /// Whether restarting this member would probably end the stall. It would not if the cause is a disk, other members, or an
-    /// entry that takes long to apply.
+    /// Whether restarting this member would end the stall. It would not if the cause is the disk, other members, or an entry that
+    /// takes long to apply.
     /// </summary>
     internal bool NeedsRestart { get; init; }
 

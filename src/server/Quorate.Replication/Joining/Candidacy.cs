@@ -14,7 +14,10 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJoinNetwork network)
 {
-    /// <summary>A learner without a place stays this long, because an operator may have added it, and promote it.</summary>
+    /// <summary>
+    /// A learner for which no voter's seat is free waits this long before it withdraws, because an operator may have added it and
+    /// be about to promote it.
+    /// </summary>
     private static readonly TimeSpan s_grace = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(30);
@@ -25,18 +28,21 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     private long? _needlessSince;
     private bool _isPaused;
 
-    /// <summary>The result of the last checks, which the next offer reports.</summary>
+    /// <summary>
+    /// Whether this host can hold the cluster's data, as last checked. The next offer reports it to the leader.
+    /// </summary>
     public HostCapacity Capacity { get; set; } = new();
 
     /// <summary>
-    /// Whether the spare may skip its checks between offers. That needs voters that all recognize such an offer, and give it no
-    /// seat.
+    /// Whether a spare that is not needed may just repeat its last offer, without reading the member list and checking its host
+    /// again. All voters must support such offers, so that none of them promotes an unchecked spare.
     /// </summary>
     public bool MayIdle { get; set; }
 
     /// <summary>
-    /// Repeats the last offer if there was no place for it, with one call at each voter. Throws a <see cref="WaitException"/>
-    /// if nothing has changed, and returns if it is time for a look at the cluster and for the checks.
+    /// Repeats the last offer if no seat was free for it, with one call to each voter. Throws a <see cref="WaitException"/> if
+    /// there is still none. Otherwise, and at least every 30 s, it returns, and the caller reads the member list and checks the
+    /// host again.
     /// </summary>
     public async Task IdleAsync(CancellationToken cancellation)
     {
@@ -57,7 +63,10 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         }
     }
 
-    /// <summary>Lets status list this spare with the check that it fails.</summary>
+    /// <summary>
+    /// Sends the voters an offer that names a failed check as its obstacle, so that the status output lists this spare and why it
+    /// cannot join.
+    /// </summary>
     public async Task ReportAsync(WaitException failed, MemberListing listing, List<MemberListing> answers,
         CancellationToken cancellation)
     {
@@ -87,8 +96,9 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
     }
 
     /// <summary>
-    /// Returns true if the leader has taken a step. Returns false if it knows no spares and a voter is missing, so that the
-    /// caller joins in the ordinary way. Otherwise it throws a <see cref="WaitException"/>.
+    /// Offers this host to the voters. Returns true if the membership was changed for it. Returns false if the leader does not
+    /// support spares and the cluster lacks a voter, so that the caller joins in the ordinary way. Otherwise it throws a
+    /// <see cref="WaitException"/>.
     /// </summary>
     /// <param name="answers">The members that have responded at the URLs of --join.</param>
     /// <param name="learner">The id of this member; 0 if it has none.</param>
@@ -169,7 +179,10 @@ internal sealed class Candidacy(JoinSettings settings, MemberOptions options, IJ
         };
     }
 
-    /// <summary>Returns the leader's response; null if that seems to be a member that knows no spares.</summary>
+    /// <summary>
+    /// Sends an offer to all voters, and returns the leader's response. Returns null if none answers as the leader and one does
+    /// not support spares, so that it is probably the leader.
+    /// </summary>
     private async Task<SpareOfferResponse?> AskVotersAsync(SpareOfferRequest offer, MemberListing listing,
         List<MemberListing> answers, CancellationToken cancellation)
     {

@@ -42,7 +42,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private bool _takesRequests;
     private (int Size, TaskCompletionSource<int> Voters)? _request;
 
-    /// <summary>The result of <see cref="DiscardIfSpent"/> for the start before this one; 0 for none.</summary>
+    /// <summary>
+    /// The member id whose data the previous start in this process has discarded (see <see cref="DiscardIfSpent"/>), and which
+    /// must not be taken again; 0 for none.
+    /// </summary>
     public ulong SpentId { get; init; }
 
     /// <summary>
@@ -241,7 +244,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         SetState(obstacle: null, takesRequests: true);
         if (await TryFoundAsync(cancellation).ConfigureAwait(false))
         {
-            // The ids of the member and the cluster follow from the token.
+            // The ids of the member and the cluster are derived from the token, so a random token gives each founding new ids.
             string token = NewToken(_options.Random);
             return _options with { InitialCluster = [(_options.Name, _options.PeerUrls)], InitialClusterToken = token };
         }
@@ -253,7 +256,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             FindOtherData() ?? $"{remedy}check --join", mayLackQuorum: FindOtherData() is null);
     }
 
-    /// <summary>Decides on a request to found a cluster, if there is one.</summary>
+    /// <summary>
+    /// Handles a pending request to found a cluster. Returns true if there is one and all checks pass, so that this member must
+    /// start as the only member of a new cluster.
+    /// </summary>
     private async Task<bool> TryFoundAsync(CancellationToken cancellation)
     {
         (int Size, TaskCompletionSource<int> Voters) request;

@@ -303,7 +303,10 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
     }
 
-    /// <summary>Members that join at once take turns, because a cluster has room for only few learners.</summary>
+    /// <summary>
+    /// Throws a <see cref="WaitException"/> if other learners use up the cluster's learner limit. Members that join at the same
+    /// time thus take turns.
+    /// </summary>
     private void CheckTurn(MemberListing listing)
     {
         ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];

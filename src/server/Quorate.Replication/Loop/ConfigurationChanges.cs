@@ -116,7 +116,10 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
         return refusal?.Message;
     }
 
-    /// <summary>Returns true if the message is a leader's refusal of the change in flight.</summary>
+    /// <summary>
+    /// Records a message if it is a leader's refusal of the change in flight, and returns true then. The core must not get such a
+    /// message.
+    /// </summary>
     public bool TryTakeRefusal(Message message)
     {
         bool isRefusal = message is { Type: MessageType.ReadIndexResp, Reject: true } && message.RejectHint == _underWay?.Id;

@@ -15,7 +15,10 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
     /// </summary>
     private ulong _stoppedLeader;
 
-    /// <summary>Notes that the process of a member seems to have ended.</summary>
+    /// <summary>
+    /// Notes that the process of a member seems to have ended. If it is the leader, <see cref="ReportStoppedLeader"/> tells the
+    /// core.
+    /// </summary>
     public void NoteStopped(ulong member)
     {
         if (member == node.Leader)

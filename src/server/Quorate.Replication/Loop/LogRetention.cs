@@ -31,7 +31,9 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     /// <summary>The last index of the log, and the tick at which it was first seen.</summary>
     private (ulong Index, long Since) _logEnd;
 
-    /// <summary>The last entry that all members had at the last tick, except those that need a snapshot.</summary>
+    /// <summary>
+    /// The last entry that all members had at the last tick, not counting members that need a snapshot; null if it is unknown.
+    /// </summary>
     private ulong? _replicated;
 
     private bool IsIdle =>
@@ -75,7 +77,8 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
         ulong kept = _options.SnapshotCatchUpEntries, through = log.Applied - Math.Min(kept, log.Applied);
         if (_replicated < through && database.Size >= Math.Max(_options.MaxEntryBytes / 2, 4 * log.Bytes))
         {
-            // A snapshot of a large database costs far more than keeping entries for a member that restarts.
+            // Keep the entries that a lagging member lacks, beyond the usual number. Sending it a snapshot of a large database
+            // would cost far more.
             through = _replicated.Value;
         }
 

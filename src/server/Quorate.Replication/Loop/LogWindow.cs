@@ -17,7 +17,8 @@ internal sealed class LogWindow(Func<long> maxSize)
     private const long IdleCost = 64 * 1024;
 
     /// <summary>
-    /// Roughly the most that is applied during one write while the windows of all members have their smallest size.
+    /// Roughly the highest cost that is applied during one write while the windows of all members have their smallest size. Above
+    /// it, a slow write may be due to the load of other members, and is not blamed on the disk.
     /// </summary>
     private const long ThrottledCost = 12 * MinSize;
 

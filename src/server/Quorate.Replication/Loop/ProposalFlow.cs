@@ -19,7 +19,9 @@ internal sealed class ProposalFlow
 
     public Queue<PendingProposal> Waiting { get; } = new();
 
-    /// <summary>Whether the flow waits for its turn.</summary>
+    /// <summary>
+    /// Whether the flow is in the <see cref="ProposalQueue"/>'s list of flows that wait for room in the window.
+    /// </summary>
     public bool IsQueued { get; set; }
 
     /// <summary>The cost of all its turns so far. The flow with the least has the next turn.</summary>

@@ -13,10 +13,13 @@ namespace Quorate.Replication.Loop;
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProposal> mayPropose)
 {
-    /// <summary>What one flow may have under way without waiting for the window.</summary>
+    /// <summary>
+    /// The cost of unapplied proposals up to which a flow bypasses the window, so that a caller that writes little does not wait
+    /// behind others.
+    /// </summary>
     private const long MaxExpressOfFlow = 32 * 1024;
 
-    /// <summary>What all flows together may have under way outside the window.</summary>
+    /// <summary>The limit on the total cost of unapplied proposals that have bypassed the window.</summary>
     private const long MaxExpress = LogWindow.MinSize;
 
     private readonly Dictionary<(Account?, ProposalKind), ProposalFlow> _flows = [];

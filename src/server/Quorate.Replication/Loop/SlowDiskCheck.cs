@@ -15,7 +15,10 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
 
     private const int MaxSamples = 10;
 
-    /// <summary>This many seconds with fast syncs pay for one second of slow ones.</summary>
+    /// <summary>
+    /// This many seconds with fast syncs cancel one second of slow ones, so the debt grows only if syncs are slow for more than a
+    /// tenth of the time.
+    /// </summary>
     private const int FastPerSlow = 9;
 
     /// <summary>The write rate that is expected even of a modest disk. A large write may take correspondingly longer.</summary>
@@ -38,7 +41,9 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private long _lastSlow;
     private bool _wasLastFast;
 
-    /// <summary>The debt at the end of the last slow sync.</summary>
+    /// <summary>
+    /// The time spent in slow syncs that fast ones have not yet made up for, as of the end of the last slow sync.
+    /// </summary>
     private TimeSpan _debt;
 
     private long _lastTick = local.Options.Time.GetTimestamp();
@@ -86,7 +91,10 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
         }
     }
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// Measures how late the tick is, and adds, updates or removes the finding that the disk is slow. Called on the member loop
+    /// at every tick.
+    /// </summary>
     public void Tick()
     {
         string? symptom;

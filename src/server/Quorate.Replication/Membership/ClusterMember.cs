@@ -18,7 +18,7 @@ public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, str
     /// <summary>The id as in headers, logs and keys: hexadecimal without leading zeros.</summary>
     public string HexId => Id.ToString("x");
 
-    /// <summary>Names the member for an operator.</summary>
+    /// <summary>Describes the member in messages for operators: its name if it has one, its id and its peer URLs.</summary>
     internal string Label => $"member {(IsStarted ? $"{Name} ({HexId})" : HexId)} at {string.Join(',', PeerUrls)}";
 
     /// <summary>Formats the member as etcd's log does.</summary>

@@ -108,7 +108,10 @@ public sealed class ClusterStore
     /// </param>
     public void Reload(Backend backend, V2Membership? document) => Reload(backend, document, ConfState.Empty);
 
-    /// <summary>Reads the membership again, and corrects it with <see cref="AdoptRoles"/>.</summary>
+    /// <summary>
+    /// Reads the membership again after the database was replaced, and then takes from Raft's configuration which members are
+    /// learners.
+    /// </summary>
     internal void Reload(Backend backend, V2Membership? document, ConfState roles)
     {
         _backend = backend;

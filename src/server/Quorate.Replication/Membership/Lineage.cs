@@ -49,7 +49,10 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     /// <summary>Whether the cluster was made from the data of another one.</summary>
     public bool IsRebuilt => Origin is LineageOrigin.Restored or LineageOrigin.Recovered;
 
-    /// <summary>What a lineage has in common with all recoveries that descend from it.</summary>
+    /// <summary>
+    /// The <see cref="Run"/> of the most recent lineage in this one's history that was not a forced recovery. A lineage shares it
+    /// with all recoveries that descend from it.
+    /// </summary>
     private ulong Root => Origin == LineageOrigin.Recovered ? Source : Run;
 
     /// <summary>

@@ -15,7 +15,10 @@ internal sealed class LocalLineage(LineageFile file)
 
     public bool IsComplete => _current is { IsComplete: true };
 
-    /// <summary>Completes the lineage if an entry, which is about to be applied, is the first to publish a member.</summary>
+    /// <summary>
+    /// Derives the lineage's <see cref="Lineage.Run"/> from an entry that is about to be applied, if it is the first one in which
+    /// a member publishes its name. All members see the same first entry, so they get the same number.
+    /// </summary>
     public void ObservePublication(ClusterView before, ReadOnlySpan<byte> entry)
     {
         if (_current is { IsComplete: false } begun && before.Removed.Count == 0

@@ -13,10 +13,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>The lineage of the reporting member; null if it has none.</summary>
     internal Lineage? Lineage { get; init; }
 
-    /// <summary>The settings of the reporting member.</summary>
+    /// <summary>The reporting member's values of the flags that should be the same on all members.</summary>
     internal SharedSettings Settings { get; init; }
 
-    /// <summary>What the reporting member says about itself; null if it does not.</summary>
+    /// <summary>The reporting member's report on its own health and connections; null if it sends none, like Go etcd.</summary>
     internal Protocol.Verdicts.ContactListResponse? Report { get; init; }
 
     /// <summary>Whether the reporting member runs Go etcd.</summary>

@@ -39,7 +39,10 @@ public interface IPeerHandler
     {
     }
 
-    /// <summary>Returns what this member knows about another one; null if it cannot tell at present.</summary>
+    /// <summary>
+    /// Returns whether another member id is unlisted, added, started or removed, as far as this member knows; null if it cannot
+    /// tell at present.
+    /// </summary>
     internal Task<MembershipStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
         Task.FromResult<MembershipStatus?>(IsRemoved(id) ? MembershipStatus.Removed : MembershipStatus.Unlisted);
 

@@ -63,7 +63,9 @@ public interface IPeerTransport
     /// <summary>Why the last request to one of these URLs has failed; null if none has, or if that is unknown.</summary>
     internal string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
 
-    /// <summary>Whether the failure of <see cref="LastFailureOf"/> is that one side has refused the other in TLS.</summary>
+    /// <summary>
+    /// Whether the last request to one of these URLs has failed because one side refused the other in the TLS handshake.
+    /// </summary>
     internal bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
 
     /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>

@@ -2,13 +2,13 @@ namespace Quorate.Replication.Queues;
 
 internal enum LoopEventKind
 {
-    /// <summary>Payload: the completed Append.</summary>
+    /// <summary>The log writer has written an append, and synced it if necessary. Payload: the Append.</summary>
     Appended,
 
     /// <summary>Number: the last applied index. Payload: an <see cref="AppliedBatch"/>, if entries were applied.</summary>
     Applied,
 
-    /// <summary>Payload: a <see cref="ConfigurationApplied"/>.</summary>
+    /// <summary>The applier has applied or refused a membership change. Payload: a <see cref="ConfigurationApplied"/>.</summary>
     ConfigurationApplied,
 
     /// <summary>The first entry of a new leader's term was applied. Number: the term.</summary>
@@ -26,13 +26,13 @@ internal enum LoopEventKind
     /// <summary>The file of this member's own snapshot is durable. Payload: its SnapshotMetadata.</summary>
     SnapshotSaved,
 
-    /// <summary>Number: the id of the member.</summary>
+    /// <summary>A message could not be sent to a peer. Number: the id of that peer.</summary>
     Unreachable,
 
     /// <summary>Number: the id of a member whose process seems to have ended.</summary>
     Stopped,
 
-    /// <summary>Number: the member that the snapshot was sent to.</summary>
+    /// <summary>A snapshot has reached a peer. Number: the id of that peer.</summary>
     SnapshotSent,
 
     SnapshotFailed,

@@ -7,7 +7,9 @@ namespace Quorate.Replication.Queues;
 /// <summary>A proposal that waits until this member has applied its entry.</summary>
 internal sealed class PendingProposal : PendingCall
 {
-    /// <summary>Answers up to this size (bytes) take no noticeable time to copy.</summary>
+    /// <summary>
+    /// A response of up to this many bytes is quick to send, so the caller's continuation may run on the thread of a loop.
+    /// </summary>
     private const int Small = 4096;
 
     public required ulong Id { get; init; }
@@ -60,6 +62,9 @@ internal sealed class PendingProposal : PendingCall
     public override bool IsShort => Call is { RespondsQuickly: true } && !HasFailed
         && (Response is not IMessage answer || answer.CalculateSize() <= Small);
 
-    /// <summary>Whether <see cref="OnlyInTerm"/> and <see cref="IsBoundToTerm"/> allow its entry to have a term.</summary>
+    /// <summary>
+    /// Whether the proposal's entry may have the given term, under the restrictions of <see cref="OnlyInTerm"/> and
+    /// <see cref="IsBoundToTerm"/>. An assertion checks this.
+    /// </summary>
     public bool MayHaveTerm(ulong term) => (OnlyInTerm == 0 || term == OnlyInTerm) && (!IsBoundToTerm || term == ProposedInTerm);
 }

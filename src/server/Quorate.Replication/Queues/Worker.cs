@@ -95,7 +95,10 @@ internal abstract class Worker
         }
     }
 
-    /// <summary>Runs the work on the calling thread if the loop sleeps.</summary>
+    /// <summary>
+    /// Runs the pending work on the calling thread if the loop sleeps and the work is short. For longer work, it wakes the loop's
+    /// own thread.
+    /// </summary>
     private void RunOnCaller()
     {
         if (Interlocked.Exchange(ref _signal, 1) != 0)

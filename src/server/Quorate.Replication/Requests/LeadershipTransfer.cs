@@ -32,7 +32,10 @@ internal sealed class LeadershipTransfer(MemberContext local)
         }
     }
 
-    /// <summary>Transfers leadership to the most up-to-date voter before this member stops. Works once.</summary>
+    /// <summary>
+    /// Transfers leadership to another connected voter before this member stops, so that the cluster need not wait for an
+    /// election timeout. A failure is only logged. Calls after the first do nothing.
+    /// </summary>
     public async Task HandOverAsync(CancellationToken cancellation)
     {
         if (Interlocked.Exchange(ref _hasHandedOver, 1) != 0)

@@ -38,7 +38,9 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     public ValueTask<object> Propose(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
         Propose(request, null, 0, call, cancellation);
 
-    /// <summary>Proposes an entry of the member itself that is not a v3 request.</summary>
+    /// <summary>
+    /// Proposes already encoded data, such as the v2 request with which a member publishes its name in a cluster of etcd 3.4.
+    /// </summary>
     public ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         ProposeRaw(id, data, EntryType.Normal, cancellation);
 

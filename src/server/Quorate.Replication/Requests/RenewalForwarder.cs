@@ -57,7 +57,7 @@ internal sealed class RenewalForwarder(MemberContext local)
         }
         finally
         {
-            // A lease must not be extended later for a client that has left.
+            // Mark the renewal as finished, so that it is not sent later and does not extend the lease of a client that has left.
             renewal.TrySetResult(RenewalBatch.Undecided);
         }
     }

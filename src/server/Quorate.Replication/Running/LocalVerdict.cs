@@ -90,7 +90,10 @@ internal static class LocalVerdict
         },
     };
 
-    /// <summary>Whether half of the quota is used, most revisions are history, and nobody compacts.</summary>
+    /// <summary>
+    /// Whether to advise a compaction: at least half of the quota is used, the store has more than two revisions per key since
+    /// its last compaction, and it was never compacted, or not for two hours.
+    /// </summary>
     private static bool NeedsCompaction(MemberContext local, ReplicatedState stores)
     {
         long compacted = stores.Keyspace.CompactedRevision;

@@ -274,7 +274,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task MoveLeaderAsync(ulong target, CancellationToken cancellation) =>
         _parts.Leadership.MoveLeaderAsync(target, cancellation);
 
-    /// <summary>Transfers leadership to the most up-to-date voter before this member stops. Works once.</summary>
+    /// <summary>
+    /// Transfers leadership to another connected voter before this member stops. Calls after the first do nothing.
+    /// </summary>
     public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
 
     public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) =>

@@ -4,9 +4,9 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Spares;
 
 /// <summary>
-/// Decides whether a learner that occupies the slot for which a spare waits has stopped getting closer to a vote. Its connection
-/// does not show that: a learner without disk space stays connected, or keeps restarting. This class is not thread-safe, because
-/// the leader handles one offer at a time.
+/// Decides whether a learner has stopped making progress towards its promotion, so that a waiting spare should replace it. Its
+/// connection does not show that: a learner without disk space stays connected, or keeps restarting. This class is not
+/// thread-safe, because the leader handles one offer at a time.
 /// </summary>
 internal sealed class CopyWatch(MemberContext local)
 {

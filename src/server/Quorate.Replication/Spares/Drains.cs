@@ -17,7 +17,10 @@ namespace Quorate.Replication.Spares;
 /// </summary>
 internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarrier reads)
 {
-    /// <summary>The draining voters, by name, kept briefly so that they can be called after their removal.</summary>
+    /// <summary>
+    /// The voters that are being drained, by name. They are kept briefly after their removal, so that the leader can still check
+    /// at their peer URLs whether they have shut down.
+    /// </summary>
     private readonly ConcurrentDictionary<string, (ClusterMember Member, long At)> _leaving = [];
 
     public async Task<DrainResponse> RespondAsync(DrainRequest request)
@@ -46,7 +49,8 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
             {
                 false => (Outcome.NotLeader, ""),
 
-                // To report success for a mistyped name would let a voter be destroyed.
+                // Refuse an unknown name. If a mistyped name were reported as drained, the operator would destroy a host that
+                // still votes.
                 _ when !isKnown => (Outcome.Blocked, $"no member or spare has the name {name}"),
                 _ => await DecideAsync(name).ConfigureAwait(false),
             };

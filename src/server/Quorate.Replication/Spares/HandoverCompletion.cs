@@ -11,14 +11,20 @@ namespace Quorate.Replication.Spares;
 /// </summary>
 internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
 {
-    /// <summary>An open handover holds up all spares, so a successor that stays connected but unfit is given up too.</summary>
+    /// <summary>
+    /// A successor that is still connected, but not ready to serve after this time, is removed. An unfinished handover would
+    /// otherwise block all other spares.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromMinutes(1);
 
     private ((ulong Successor, ulong Term) Of, long Since) _unfit;
     private ClusterView? _settled;
     private Task _attempt = Task.CompletedTask;
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// On the leader, starts an attempt to finish an open handover, unless one is running. Called on the member loop at every
+    /// tick.
+    /// </summary>
     public void Tick()
     {
         ClusterView view = local.Cluster;

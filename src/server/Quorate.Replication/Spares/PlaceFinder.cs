@@ -5,12 +5,18 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Spares;
 
-/// <summary>Decides on the leader whether a spare is needed, from one list of members and the reports of its voters.</summary>
+/// <summary>
+/// Decides on the leader whether a spare may take a seat, which is the position of one voter, and whose seat. It uses one list of
+/// members and the reports of its voters.
+/// </summary>
 /// <param name="reportOf">Returns null for a peer that has not responded, or runs Go etcd.</param>
 internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ulong, ContactListResponse?> reportOf,
     bool isPaused)
 {
-    /// <summary>A voter that falls silent during its drain counts as dead after this time, not after the usual one.</summary>
+    /// <summary>
+    /// A voter that falls silent while it is being drained may be replaced after this time, if that is shorter than the spare's
+    /// usual wait for a dead voter.
+    /// </summary>
     private static readonly TimeSpan s_drainPatience = TimeSpan.FromSeconds(5);
 
     private readonly ClusterMember[] _voters = view.Voters;
@@ -52,7 +58,8 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
             return new Place(IsFree: true, $"{drained.Label} was drained") { Leaving = drained };
         }
 
-        // Each such move makes the zones more even, so the moves end.
+        // Move a seat only from a zone that has at least two voters more than the spare's zone. Each move then makes the zones
+        // more even, so seats cannot move back and forth.
         bool maySpread = !isPaused && spare is { ReplaceDeadAfterMs: > 0, Zone.Length: > 0, Doubt: "" }
             && _voters.Length == spare.Voters
             && _voters.All(voter => local.IsConnected(voter.Id) && ZoneOf(voter).Length > 0 && !IsDraining(voter));
@@ -93,7 +100,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
 
     private Place FindEmpty(Spare spare)
     {
-        // Two members must not end up with one name.
+        // If a voter has the spare's name, the spare may take only that voter's seat, so that no two members get the same name.
         ClusterMember? namesake = Array.Find(_voters, voter => voter.Name == spare.Name);
         if (namesake is null && _voters.Length < spare.Voters
             && QuorumRules.CheckAdd(view, isLearner: false, local.IsConnected) is null)
@@ -125,8 +132,8 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     }
 
     /// <summary>
-    /// A voter that can call the leader but cannot be called counts as disconnected between its messages. Such short gaps are
-    /// not silence.
+    /// Whether the leader has not heard from a voter for more than half an election timeout. Shorter gaps do not count, because a
+    /// voter that can call the leader but cannot be called seems disconnected between its messages.
     /// </summary>
     private bool IsSilent(ClusterMember voter) => local.Silence.Of(voter.Id) > local.Options.ElectionTimeout / 2;
 

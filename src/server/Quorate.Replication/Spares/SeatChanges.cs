@@ -5,7 +5,10 @@ using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Spares;
 
-/// <summary>Proposes the leader's own changes, each only while its list of members is current and its reason holds.</summary>
+/// <summary>
+/// Proposes the membership changes that the leader makes by itself for spares and drains. A change is appended only if the member
+/// list is still the one that it was decided on, and its condition still holds.
+/// </summary>
 internal sealed class SeatChanges(MemberContext local, Proposer proposer)
 {
     public async Task RemoveAsync(ClusterView view, ClusterMember member, string reason, Func<bool> holds)

@@ -139,7 +139,8 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
     /// </summary>
     private async Task<(PlaceFinder, Place)> FindPlaceAsync(ClusterView view, Spare spare, ulong learner, TimeSpan waited)
     {
-        // The time doubles with each move for the spread, so that a zone that comes and goes causes only a few.
+        // Before a spare takes a seat only to even out the zones, it must have waited as long as it would for a dead voter. That
+        // time doubles with each recent move, so a zone that keeps failing and returning causes only a few moves.
         Place Find(PlaceFinder judge) => judge.Find(spare, learner) switch
         {
             { IsForSpread: true } when learner == 0 && waited / Math.Pow(2, RecentSpreads) < PlaceFinder.PatienceOf(spare) =>
@@ -213,7 +214,10 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
             : PromotionCheck.CheckNoneDisputed(view)?.Message;
     }
 
-    /// <summary>A host that is being drained cannot wait long for a successor that has failed.</summary>
+    /// <summary>
+    /// Returns how long a learner may be silent or stalled before it is removed. For the successor of a running voter, that is at
+    /// most <see cref="SpareList.Lifetime"/>, because a host that is being drained cannot wait long.
+    /// </summary>
     private static TimeSpan PatienceWith(ClusterMember learner, ClusterView view, Spare spare) =>
         SeatHandover.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
             ? SpareList.Lifetime : PlaceFinder.PatienceOf(spare);

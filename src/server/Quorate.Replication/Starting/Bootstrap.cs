@@ -55,7 +55,10 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         return FormCluster(snapshots, await _checks.CheckNewClusterAsync(cancellation).ConfigureAwait(false));
     }
 
-    /// <summary>Throws if a directory without a log has a database with data, so that it does not count as empty.</summary>
+    /// <summary>
+    /// Throws if the directory has no log, but a database with applied entries. The member has then lost its log, and must not
+    /// join as an empty one.
+    /// </summary>
     public void CheckEmpty()
     {
         if (_files.FileExists(options.DatabasePath))

@@ -16,7 +16,8 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
         long begin = options.Time.GetTimestamp();
         try
         {
-            // Without syncs, a power failure can leave a database that does not match its stored index.
+            // With --unsafe-no-fsync, use no stored key index, because a power failure could leave a database that does not match
+            // it.
             Backend backend = Backend.Open(options.Files, options.DatabasePath,
                 BoltOptionsOf(options) with { WaitForLock = () => WaitForLockHolder(begin) },
                 options.UnsafeNoSync ? null : options.StoredIndexPath);

@@ -114,7 +114,7 @@ public sealed record DirectoryReport
         Snapshot? snapshot = start.Index == 0 ? null : TryLoad(saved, file);
         bool isLost = start.Index > 0 && snapshot is null;
 
-        // A crash may have come after a database was received and before it was installed.
+        // Prefer the database of a received snapshot, because a crash may have come before it was installed.
         string received = saved.DatabasePathOf(start.Index);
         string database = start.Index > 0 && files.FileExists(received) ? received : $"{snapshots}/db";
         using Backend backend = Open(databases, database);

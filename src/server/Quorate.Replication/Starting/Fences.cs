@@ -20,7 +20,10 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     private readonly LineageFile _lineage = options.Record.Lineage;
     private readonly MarkerFile _diverged = options.Record.Divergence;
 
-    /// <summary>Throws if the member must not run with its log.</summary>
+    /// <summary>
+    /// Throws if the data directory has a fence against starting, unless --force-new-cluster is set. It also rewrites a damaged
+    /// <c>member/history</c>.
+    /// </summary>
     public void CheckRestart()
     {
         if (!options.ForceNewCluster && _lineage.ReadFence() is var (advice, error))
@@ -61,7 +64,10 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     public bool TryStoreDivergence(string reason) => (_diverged.Exists || log.TryStore(NotStored, () => _diverged.Write()))
         && log.TryStore(NotStored, () => _diverged.Write(reason));
 
-    /// <summary>Stores the failure of a member whose loops have stopped, if a restart does not cure it.</summary>
+    /// <summary>
+    /// Records a fence if the member has failed in a way that a restart must not hide: it has lost acknowledged entries, or has
+    /// bootstrapped a second cluster. Call it after the loops have stopped.
+    /// </summary>
     public void StoreFailure(MemberContext local, ulong leader)
     {
         // A leader's claim that this member has lost entries is proof only if both have the same lineage. A Go leader does not

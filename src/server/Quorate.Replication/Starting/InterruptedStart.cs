@@ -38,7 +38,7 @@ internal sealed class InterruptedStart(MemberOptions options, MemberLog log, Fir
         }
         catch (BootstrapException error)
         {
-            // The leader may still know this member and contact it.
+            // Start anyway, with the empty log: the leader may still know this member, and send it the data.
             log.Warn("the log of this member is empty, as its first start was interrupted; "
                 + "the settings do not say how to finish it: waiting for a leader",
                 log.Local, log.Cluster, ("error", error.Message));

@@ -54,7 +54,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     /// <summary>Called on the member loop when this member has applied a cluster version.</summary>
     public void HandleClusterVersion() => _storageVersion.Update();
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>Starts the periodic tasks that are due. Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
         _publisher.PublishUnlessReady();

@@ -34,7 +34,10 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     private bool _hasWarned;
     private bool _isCrowded;
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// Updates the warnings about memory, and proposes to raise or disarm the alarm if necessary. Called on the member loop at
+    /// every tick.
+    /// </summary>
     public void Tick()
     {
         MakeRoomForData();

@@ -51,7 +51,10 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         }
     }
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// Raises the alarm if the disk is full, and disarms this member's own alarm once there has been space for some seconds.
+    /// Called on the member loop at every tick.
+    /// </summary>
     public void Tick()
     {
         // Decide first on the peers' last answers. Asking them again may take long if one hangs, and the reserved disk space

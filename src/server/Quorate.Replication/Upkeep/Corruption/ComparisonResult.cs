@@ -17,9 +17,8 @@ internal sealed record ComparisonResult(PeerAnswer Peer, KeyHash Answer, long Le
     public long Revision => Answer.Revision;
 
     /// <summary>
-    /// Whether both members have stored the same hash at a compaction; null if there is no such hash, or if it was compared in an
-    /// earlier round. A mismatch is only a reason to compute fresh hashes, because versions of etcd do not always store the same
-    /// hash for the same keys.
+    /// Whether both members have stored the same hash for a compaction; null unless this comparison is the first for that
+    /// compaction. A mismatch only triggers fresh hashes, because versions of etcd may store different hashes for equal keys.
     /// </summary>
     public bool? StoredHashAgrees { get; init; }
 

@@ -64,7 +64,10 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         Log(LogLevel.Info, "initial corruption checking passed; no corruption");
     }
 
-    /// <summary>Makes one periodic check. Only the leader does anything.</summary>
+    /// <summary>
+    /// On the leader, compares the current hash of the key history with those of all peers, and raises a CORRUPT alarm at the
+    /// first mismatch. On other members it does nothing.
+    /// </summary>
     public async Task CheckPeriodicallyAsync(CancellationToken cancellation)
     {
         if (!member.IsLeader)

@@ -7,7 +7,10 @@ namespace Quorate.Replication.Upkeep.Corruption;
 /// <summary>Requests hashes from peers, and compares them, for all checks of corruption and divergence.</summary>
 internal static class PeerHashes
 {
-    /// <summary>A peer may have to read its whole history, at this many bytes per second or more.</summary>
+    /// <summary>
+    /// The lowest rate, in bytes per second, at which a peer is expected to hash its database. The time limit of a request is
+    /// extended accordingly.
+    /// </summary>
     private const long SlowestHash = 20_000_000;
 
     /// <summary>Whether two hashes are equal; null unless they cover the same part of the history.</summary>

@@ -28,7 +28,10 @@ internal sealed class LeaderPreference(MemberContext local)
     public bool IsCandidate(ulong voter) =>
         _healthySince.TryGetValue(voter, out long since) && _time.GetElapsedTime(since) >= s_probation * (1 << Doublings);
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// On the leader, updates once per election timeout which voters have a higher priority and are healthy and caught up. Called
+    /// on the member loop at every tick.
+    /// </summary>
     public void Tick(RaftNode node)
     {
         node.Rank ??= RankOf;

@@ -22,7 +22,10 @@ internal sealed class LeaderWatchdog(MemberContext local)
     private long _lastProgress = local.Options.Time.GetTimestamp();
     private long _lastAsked = local.Options.Time.GetTimestamp();
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>
+    /// Transfers the leadership if this leader is faulty or another voter is preferred, once a successor has shown that it is
+    /// fit. Called on the member loop at every tick.
+    /// </summary>
     public void Tick(RaftNode node, bool commitsTimeOut)
     {
         if (commitsTimeOut && node.HandOverIfUndelivered((int)(local.Options.RequestTimeout / local.Options.HeartbeatInterval))

@@ -39,8 +39,8 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     private readonly Dictionary<ulong, List<Message>> _held = [];
 
     /// <summary>
-    /// When each peer last said that it has never seen this member run. The answer is valid for only one election timeout,
-    /// because the peer may receive entries that show otherwise.
+    /// When each peer last said that it has never seen this member run. The answer counts only for an election timeout, because
+    /// the peer may be catching up and learn of an earlier run later.
     /// </summary>
     private readonly Dictionary<ulong, long> _cleared = [];
 

@@ -134,7 +134,7 @@ internal sealed class RemovalCheck(MemberContext local)
         }
         catch (OperationCanceledException)
         {
-            // The member stops anyway.
+            // The member is already stopping for another reason.
         }
         catch (Exception error)
         {

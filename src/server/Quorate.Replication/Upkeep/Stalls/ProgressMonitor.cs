@@ -69,7 +69,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
             Add(Stall.Progress, loop.Name, loop.StepDuration, needsRestart: !isExplained);
             Add(Stall.Progress, applier.Name, isExplained ? null : _applierStep.Beyond(_limit), needsRestart: true);
 
-            // A member that is starting or has no leader reports that condition elsewhere, so it reports no stalled commits here.
+            // Report no stalled commits while the member is starting or has no leader, because those states are reported
+            // separately.
             TimeSpan? forwarding = local.IsLeader ? null : _forwarding.Beyond(ForwardingLimit);
             Add(Stall.Progress, Stall.Commit, local.IsReady && local.LeaderId != 0 ? _commit.Beyond(_limit) ?? forwarding : null);
             Add(Stall.Progress, Stall.Apply, local.IsReady ? _apply.Beyond(_limit) : null);
@@ -88,7 +89,7 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
         }
     }
 
-    /// <summary>Called on the member loop at every tick.</summary>
+    /// <summary>Advances the timers of all stages that have work waiting. Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
         // While there is no leader, these timers neither advance nor restart: an election is not a stall, but it is not progress
