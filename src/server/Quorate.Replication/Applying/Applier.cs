@@ -41,7 +41,7 @@ internal sealed class Applier : Worker
     private readonly List<PendingCall> _finished = [];
     private readonly DatabaseCommitter _committer;
     private readonly BatchPolicy _batches;
-    private readonly Snapshots _snapshots;
+    private readonly SnapshotManager _snapshots;
     private readonly CompactionSteps _compaction;
     private readonly StoredIndexSchedule _storedIndex;
     private readonly ConfigurationApplier _configuration;
@@ -75,7 +75,7 @@ internal sealed class Applier : Worker
         committer.Applier = this;
         _batches = new BatchPolicy(local, stores.Backend, committer, Describe);
         _v2 = new V2KeysGuard(local, stores.Cluster);
-        _snapshots = new Snapshots(local, stores, start, _batches, _v2);
+        _snapshots = new SnapshotManager(local, stores, start, _batches, _v2);
         _compaction = new CompactionSteps(local, stores, committer, _batches);
         _storedIndex = new StoredIndexSchedule(local.Options, stores.Backend, stores.Keyspace, committer);
         _configuration = new ConfigurationApplier(local, stores, start.Configuration);

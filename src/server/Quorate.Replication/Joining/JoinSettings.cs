@@ -35,7 +35,7 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// Watches the data directory from the very beginning of this start, before any wait for DNS, so that files which appear
     /// during that wait are noticed. Null if the directory already had a log.
     /// </summary>
-    public EmptyDirectory? EmptyDirectory { get; init; }
+    public EmptyDirectoryWatcher? EmptyDirectoryWatcher { get; init; }
 
     /// <summary>The state that earlier starts of the member in this process have left; null if this is the first.</summary>
     public ProcessState? Run { get; init; }

@@ -37,7 +37,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private readonly string _run = NewToken(options.Random);
     private readonly Lock _gate = new();
     private volatile string? _obstacle = "is reading its data directory";
-    private volatile EmptyDirectory? _directory;
+    private volatile EmptyDirectoryWatcher? _directory;
     private volatile WaitException? _stuck;
     private bool _takesRequests;
     private (int Size, TaskCompletionSource<int> Voters)? _request;
@@ -68,14 +68,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
         SpareCopy.In(_options).FinishDiscarding();
-        if (settings.EmptyDirectory is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
+        if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
             return _options;
         }
 
-        EmptyDirectory directory = settings.EmptyDirectory
-            ?? new EmptyDirectory(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
+        EmptyDirectoryWatcher directory = settings.EmptyDirectoryWatcher
+            ?? new EmptyDirectoryWatcher(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
         directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
         _directory = directory;
         MemberOptions start = await WaitForIdAsync(cancellation).ConfigureAwait(false);

@@ -24,7 +24,7 @@ namespace Quorate.Replication.Joining;
 /// </para>
 /// </remarks>
 internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions options, IJoinNetwork network,
-    EmptyDirectory directory, MemberLog log)
+    EmptyDirectoryWatcher directory, MemberLog log)
 {
     private const string WaitsForCall = "waiting for the cluster to reach this member at its peer URL";
     private const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";

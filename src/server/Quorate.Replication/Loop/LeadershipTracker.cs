@@ -24,7 +24,7 @@ namespace Quorate.Replication.Loop;
 /// learner may apply and acknowledge a write before the leader has applied it.
 /// </para>
 /// </remarks>
-internal sealed class LeadershipTracker(MemberContext local, RaftNode node, ILoopOwner owner, Lessor leases,
+internal sealed class LeadershipTracker(MemberContext local, RaftNode node, ILoopCallbacks owner, Lessor leases,
     ReadIndexBatcher reads, ProposalQueue proposals)
 {
     private readonly MemberState _state = local.State;

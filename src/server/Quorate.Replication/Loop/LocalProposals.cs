@@ -12,7 +12,7 @@ namespace Quorate.Replication.Loop;
 /// Gives the proposals of this member's callers to the core, in the order that the <see cref="ProposalQueue"/> decides, and
 /// repeats those that were lost with a leader. Only the member loop uses this class.
 /// </summary>
-internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOwner owner, WaitingCalls calls)
+internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCallbacks owner, WaitingCalls calls)
 {
     private const int MaxEntriesInProposal = 4096;
     private const int MaxForwardedBytes = 512 * 1024;
@@ -29,8 +29,8 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopOw
 
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
-    /// and not applied. A new member (see <see cref="ILoopOwner.IsNewcomer"/>) proposes nothing. So it cannot publish its name
-    /// yet, and a peer that has seen its id published proves that an earlier process has used this id.
+    /// and not applied. A new member (see <see cref="ILoopCallbacks.IsNewcomer"/>) proposes nothing. So it cannot publish its
+    /// name yet, and a peer that has seen its id published proves that an earlier process has used this id.
     /// </summary>
     public bool TakesProposals => node.TakesProposals && !owner.IsNewcomer
         && (node.Role != RaftRole.Leader || node.UncommittedSize < (ulong)local.Options.MaxEntryBytes / 2);

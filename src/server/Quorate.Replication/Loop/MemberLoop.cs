@@ -36,7 +36,7 @@ internal sealed class MemberLoop : Worker
     private readonly MemberState _state;
     private readonly IPeerTransport _transport;
     private readonly TimeProvider _time;
-    private readonly ILoopOwner _owner;
+    private readonly ILoopCallbacks _owner;
     private readonly RaftNode _node;
     private readonly WalWriter _writer;
     private readonly Applier _applier;
@@ -53,7 +53,7 @@ internal sealed class MemberLoop : Worker
     private long _caughtUp;
     private bool _isStopped;
 
-    public MemberLoop(MemberContext local, RaftNode node, ILoopOwner owner, ReadIndexBatcher reads, WalWriter writer,
+    public MemberLoop(MemberContext local, RaftNode node, ILoopCallbacks owner, ReadIndexBatcher reads, WalWriter writer,
         Applier applier)
         : base("member")
     {

@@ -3,7 +3,6 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Peers;
 
 /// <summary>The outcome of asking one peer for its view of the cluster.</summary>
-/// <summary>The outcome of asking one peer for its member list and its report about itself.</summary>
 /// <param name="Cluster">The response at the peer URLs of <paramref name="Member"/>; null if there was none in time.</param>
 /// <param name="IsOurs">Whether the response has the same cluster id and lineage as the member that asked.</param>
 internal sealed record PeerAnswer(ClusterMember Member, RemoteCluster? Cluster, bool IsOurs)

@@ -57,8 +57,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public event Action<ulong>? LeaderChanged
     {
-        add => _parts.LoopOwner.LeaderChanged += value;
-        remove => _parts.LoopOwner.LeaderChanged -= value;
+        add => _parts.LoopCallbacks.LeaderChanged += value;
+        remove => _parts.LoopCallbacks.LeaderChanged -= value;
     }
 
     /// <summary>Raised on the log writer's thread after each sync of the log, with its duration.</summary>
@@ -116,7 +116,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public IReadOnlyList<AlarmMember> Alarms => _parts.ReplicatedState.Alarms.All;
 
     public IReadOnlyList<string> Warnings =>
-        [.. Divergence.Warnings, .. _parts.PeerChecks.Patches.Warnings, .. _local.Transport.Transfers];
+        [.. Divergence.Warnings, .. _parts.PeerPoller.Patches.Warnings, .. _local.Transport.Transfers];
 
     public long Quota => _local.QuotaBytes;
 
@@ -158,9 +158,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     TimeSpan? IMember.ReplacementDue =>
         Findings.All.Any(each => each.Kind == ConcernKind.ReplacementPending) ? Findings.ReplacementDue : null;
 
-    Task<SpareOfferResponse> IMember.OfferSpareAsync(SpareOfferRequest offer) => _parts.SpareOffers.RespondAsync(offer);
+    Task<SpareOfferResponse> IMember.OfferSpareAsync(SpareOfferRequest offer) => _parts.SpareOfferHandler.RespondAsync(offer);
 
-    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.Drains.RespondAsync(request);
+    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.DrainHandler.RespondAsync(request);
 
     /// <inheritdoc cref="Quorate.Replication.Upkeep.Polling.RemovalCheck.HasHandedOver"/>
     internal bool HasHandedOver => _parts.Removal.HasHandedOver;

@@ -52,18 +52,18 @@ internal sealed class MemberParts
         Removal = new RemovalCheck(local);
         NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
         MembershipRequests = new MembershipRequests(local, Proposer, Reads);
-        LoopOwner = new LoopOwner(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
+        LoopCallbacks = new LoopCallbacks(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
             new MemoryAlarm(local, stores, Proposer));
-        var loop = new MemberLoop(local, node, LoopOwner, batcher, writer, applier);
+        var loop = new MemberLoop(local, node, LoopCallbacks, batcher, writer, applier);
         Workers = new MemberWorkers(local, loop, writer, applier, committer);
         Peers = new PeerConnections(local, LostDataCheck);
         var seats = new SeatChanges(local, Proposer);
-        SpareOffers = new SpareOffers(local, seats, Reads, MembershipRequests, stores);
-        Drains = new Drains(local, seats, Reads);
+        SpareOfferHandler = new SpareOfferHandler(local, seats, Reads, MembershipRequests, stores);
+        DrainHandler = new DrainHandler(local, seats, Reads);
         Leadership = new LeadershipTransfer(local);
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
         Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer);
-        PeerChecks = new PeerChecks(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
+        PeerPoller = new PeerPoller(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
         DivergenceCheck = new DivergenceCheck(local, stores, Reads);
         DivergenceCheck.Recall();
 
@@ -85,7 +85,7 @@ internal sealed class MemberParts
 
     public MemberWorkers Workers { get; }
 
-    public LoopOwner LoopOwner { get; }
+    public LoopCallbacks LoopCallbacks { get; }
 
     public PeerConnections Peers { get; }
 
@@ -95,9 +95,9 @@ internal sealed class MemberParts
 
     public MembershipRequests MembershipRequests { get; }
 
-    public SpareOffers SpareOffers { get; }
+    public SpareOfferHandler SpareOfferHandler { get; }
 
-    public Drains Drains { get; }
+    public DrainHandler DrainHandler { get; }
 
     public LeadershipTransfer Leadership { get; }
 
@@ -115,7 +115,7 @@ internal sealed class MemberParts
 
     public NoSpaceAlarm NoSpaceAlarm { get; }
 
-    public PeerChecks PeerChecks { get; }
+    public PeerPoller PeerPoller { get; }
 
     public DivergenceCheck DivergenceCheck { get; }
 
@@ -135,7 +135,7 @@ internal sealed class MemberParts
             Removal.BeginEnd(TimeSpan.Zero);
         }
 
-        Local.Supervisor.Run("peer-checks", PeerChecks.RunAsync, Local.Ending);
+        Local.Supervisor.Run("peer-checks", PeerPoller.RunAsync, Local.Ending);
         DivergenceCheck.Start();
         Local.Lifetime.SetRunning();
     }

@@ -42,7 +42,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;
     private ChosenHosts? _chosen;
-    private EmptyDirectory? _empty;
+    private EmptyDirectoryWatcher? _empty;
     private AuditLog? _audit;
     private bool _isEmbedded;
 
@@ -114,7 +114,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             new SpareCopy(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
         }
 
-        _empty ??= given.Join.IsUsed ? EmptyDirectory.Find(given.DataDirectory, given.WalDirectory) : null;
+        _empty ??= given.Join.IsUsed ? EmptyDirectoryWatcher.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectorySetup.Inspect(unbound.DataDirectory, log);
 
@@ -293,7 +293,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
         {
-            EmptyDirectory = _empty,
+            EmptyDirectoryWatcher = _empty,
             Run = _run,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.SharedSettings["peer-client-cert-auth"] == "true"

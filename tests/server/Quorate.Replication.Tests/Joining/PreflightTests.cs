@@ -297,7 +297,7 @@ public sealed class PreflightTests
 
     private JoinSettings Watching(IFileSystem files, Func<string, DateTimeOffset> getChangeTime) => new([_cluster[0].ClientUrl])
     {
-        EmptyDirectory = new EmptyDirectory(files, "/data", "/data/member/wal", _cluster.Time, getChangeTime),
+        EmptyDirectoryWatcher = new EmptyDirectoryWatcher(files, "/data", "/data/member/wal", _cluster.Time, getChangeTime),
     };
 
     private VirtualMember Announcing(string peerUrl)

@@ -14,7 +14,8 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
 {
     /// <summary>
     /// The constant that Go members return instead of their current hash after a compaction at revision 0 (spec 03 §4.5). It says
-    /// nothing about their keys.
+    /// nothing about their keys, and would look like a divergence. So a peer that returns it is asked again, this time for the
+    /// hash at an explicit revision.
     /// </summary>
     private const uint HashOfNothing = 1084519789;
 

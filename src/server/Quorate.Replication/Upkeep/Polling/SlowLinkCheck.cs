@@ -5,7 +5,7 @@ namespace Quorate.Replication.Upkeep.Polling;
 
 /// <summary>
 /// Reports peers whose responses keep arriving late. It times requests for the list of members, which wait for no disk, unlike
-/// appends and the heartbeats of Go etcd. Only the task of <see cref="PeerChecks"/> uses it.
+/// appends and the heartbeats of Go etcd. Only the task of <see cref="PeerPoller"/> uses it.
 /// </summary>
 internal sealed class SlowLinkCheck(MemberContext local)
 {

@@ -4,7 +4,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Loop;
 
 /// <summary>What the member loop asks of the member. The loop calls these methods itself, so none of them may block.</summary>
-internal interface ILoopOwner
+internal interface ILoopCallbacks
 {
     /// <summary>
     /// Whether this member is new: it has neither started with an entry from an elected leader, nor applied one since.

@@ -5,7 +5,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Joining;
 
 /// <summary>Watches the directory of a member without data, into which a disk may be mounted or a snapshot restored.</summary>
-internal sealed class EmptyDirectory
+internal sealed class EmptyDirectoryWatcher
 {
     /// <summary>
     /// How long the files must stay unchanged before they count as complete. Their change times alone are not enough, because the
@@ -29,7 +29,7 @@ internal sealed class EmptyDirectory
     private volatile Entry[] _leftovers;
 
     /// <param name="getChangeTime">Returns when a file last changed. Null for a simulated disk, which keeps no times.</param>
-    public EmptyDirectory(IFileSystem files, string dataDirectory, string logDirectory, TimeProvider time,
+    public EmptyDirectoryWatcher(IFileSystem files, string dataDirectory, string logDirectory, TimeProvider time,
         Func<string, DateTimeOffset>? getChangeTime = null)
     {
         (_files, _dataDirectory, _logDirectory) = (files, dataDirectory, logDirectory);
@@ -52,7 +52,7 @@ internal sealed class EmptyDirectory
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
 
     /// <summary>Begins to watch a directory on this host; returns null if it has a log.</summary>
-    public static EmptyDirectory? Find(string dataDirectory, string logDirectory) =>
+    public static EmptyDirectoryWatcher? Find(string dataDirectory, string logDirectory) =>
         WriteAheadLog.Exists(LocalFileSystem.Instance, logDirectory) ? null
             : new(LocalFileSystem.Instance, dataDirectory, logDirectory, TimeProvider.System,
                 path => Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue);

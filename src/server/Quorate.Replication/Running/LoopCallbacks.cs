@@ -9,8 +9,8 @@ using Quorate.Replication.Upkeep.Polling;
 namespace Quorate.Replication.Running;
 
 /// <summary>Passes the events of the member loop to the parts that react to them.</summary>
-internal sealed class LoopOwner(MemberContext local, TickTasks tasks, LostDataCheck lostData, RemovalCheck removal,
-    NoSpaceAlarm alarm, MemoryAlarm memory) : ILoopOwner
+internal sealed class LoopCallbacks(MemberContext local, TickTasks tasks, LostDataCheck lostData, RemovalCheck removal,
+    NoSpaceAlarm alarm, MemoryAlarm memory) : ILoopCallbacks
 {
     /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
     private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);

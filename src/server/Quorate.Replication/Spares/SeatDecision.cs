@@ -5,7 +5,7 @@ namespace Quorate.Replication.Spares;
 /// <summary>Whether a spare may take a seat now, and whose. A seat is the position of one voter in the cluster.</summary>
 /// <param name="Reason">Why there is a free seat or none, as a clause that can follow "because".</param>
 /// <param name="Silent">The silent voter that the spare replaces, now or later; null if the decision concerns none.</param>
-internal sealed record Place(bool IsFree, string Reason, ClusterMember? Silent = null)
+internal sealed record SeatDecision(bool IsFree, string Reason, ClusterMember? Silent = null)
 {
     /// <summary>The time until the silent voter may be replaced; null if waiting does not lead to that.</summary>
     public TimeSpan? Remaining { get; init; }

@@ -13,9 +13,9 @@ namespace Quorate.Replication.Spares;
 
 /// <summary>
 /// Responds to "member drain": records that a host is to leave, and says whether it can be destroyed yet. It does not move the
-/// host's seat. <see cref="SpareOffers"/> does that when a spare next offers itself.
+/// host's seat. <see cref="SpareOfferHandler"/> does that when a spare next offers itself.
 /// </summary>
-internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarrier reads)
+internal sealed class DrainHandler(MemberContext local, SeatChanges changes, ReadBarrier reads)
 {
     /// <summary>
     /// The voters that are being drained, by name. They are kept briefly after their removal, so that the leader can still check
@@ -138,7 +138,7 @@ internal sealed class Drains(MemberContext local, SeatChanges changes, ReadBarri
         if (view.Sorted.FirstOrDefault(member => member.IsLearner && local.IsConnected(member.Id)
             && (!member.HasPublished || local.PeerReports.ReportOf(member.Id) is { IsSpare: true })) is { } learner)
         {
-            var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf, isPaused: false);
+            var finder = new SeatFinder(local, view, local.PeerReports.ReportOf, isPaused: false);
             return learner.HasPublished && finder.FindCutOff(learner) is { } cutOff
                 ? (Outcome.Blocked, $"{cutOff.Name} is not connected to the successor {learner.Name}")
                 : (Outcome.Moving, "a spare copies the data");

@@ -15,7 +15,7 @@ namespace Quorate.Replication.Spares;
 /// Responds to the offers of spares. The leader begins a change only during an offer, so nothing happens without a spare.
 /// It keeps no plan: each step follows from the list of members, and is proposed only while that list is current.
 /// </summary>
-internal sealed class SpareOffers(MemberContext local, SeatChanges changes, ReadBarrier reads, MembershipRequests members,
+internal sealed class SpareOfferHandler(MemberContext local, SeatChanges changes, ReadBarrier reads, MembershipRequests members,
     ReplicatedState stores)
 {
     /// <summary>A spare that is not the best possible choice waits this long, so that a better one can offer itself.</summary>
@@ -87,14 +87,14 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
             return Wait("the members have changed");
         }
 
-        (PlaceFinder finder, Place place) = await FindPlaceAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
-        Announce(place, spare, isCopying: learner is not null);
+        (SeatFinder finder, SeatDecision seat) = await FindSeatAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
+        Announce(seat, spare, isCopying: learner is not null);
 
         // A learner's id names the voter that it succeeds. If only another voter's seat is free now, the learner is removed
         // below, so that the spare can join again with an id for that seat.
-        if (!place.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
+        if (!seat.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
         {
-            return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = place.Reason };
+            return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = seat.Reason };
         }
 
         if (offer.IdleVotersDigest != 0)
@@ -104,17 +104,17 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
         if (learner is not null)
         {
-            await (place.IsFree ? SeatAsync(view, learner, spare, place, finder, IsWilling)
-                : changes.RemoveAsync(view, learner, $"it is not needed: {place.Reason}", () => true)).ConfigureAwait(false);
+            await (seat.IsFree ? PromoteAsync(view, learner, spare, seat, finder, IsWilling)
+                : changes.RemoveAsync(view, learner, $"it is not needed: {seat.Reason}", () => true)).ConfigureAwait(false);
         }
-        else if (FindBetter(finder, spare, place, waited) is { } better)
+        else if (FindBetter(finder, spare, seat, waited) is { } better)
         {
             return Wait(better);
         }
         else if (await MakeRoomAsync(view, spare, finder).ConfigureAwait(false) is { } obstacle)
         {
-            Announce(place with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
-            local.Findings.Report("vacancy", (place.Silent ?? place.Leaving) is not null || waited < SpareList.Lifetime ? []
+            Announce(seat with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
+            local.Findings.Report("vacancy", (seat.Silent ?? seat.Leaving) is not null || waited < SpareList.Lifetime ? []
                 : [new Concern(ConcernKind.JoinWaits, 0, $"Spares wait to fill a vacancy, because {obstacle}")],
                 _ => local.IsLeader && ReferenceEquals(local.Cluster, view) && local.Spares.All.Length > 0);
             return Wait(obstacle);
@@ -122,33 +122,33 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
         else
         {
             ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
-            added = place.Leaving is null ? added : added with { Id = SeatHandover.IdAfter(view, place.Leaving.Id, added.Id) };
+            added = seat.Leaving is null ? added : added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
             await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id, added.ToJson(), IsWilling)
                 .ConfigureAwait(false);
-            _spreads = place.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
-            local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {place.Reason}");
-            Announce(place, spare, isCopying: true);
+            _spreads = seat.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
+            local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {seat.Reason}");
+            Announce(seat, spare, isCopying: true);
         }
 
-        return new SpareOfferResponse { Outcome = Outcome.Changed, Reason = place.Reason };
+        return new SpareOfferResponse { Outcome = Outcome.Changed, Reason = seat.Reason };
     }
 
     /// <summary>
     /// Finds a seat for a spare. The voters' stored reports are enough to refuse an offer. They may be too old to justify a
     /// change, so the voters are asked again before a seat counts as free.
     /// </summary>
-    private async Task<(PlaceFinder, Place)> FindPlaceAsync(ClusterView view, Spare spare, ulong learner, TimeSpan waited)
+    private async Task<(SeatFinder, SeatDecision)> FindSeatAsync(ClusterView view, Spare spare, ulong learner, TimeSpan waited)
     {
         // Before a spare takes a seat only to even out the zones, it must have waited as long as it would for a dead voter. That
         // time doubles with each recent move, so a zone that keeps failing and returning causes only a few moves.
-        Place Find(PlaceFinder judge) => judge.Find(spare, learner) switch
+        SeatDecision Find(SeatFinder judge) => judge.Find(spare, learner) switch
         {
-            { IsForSpread: true } when learner == 0 && waited / Math.Pow(2, RecentSpreads) < PlaceFinder.PatienceOf(spare) =>
-                new Place(IsFree: false, "it evens out the zones once it has been stable for long enough"),
+            { IsForSpread: true } when learner == 0 && waited / Math.Pow(2, RecentSpreads) < SeatFinder.PatienceOf(spare) =>
+                new SeatDecision(IsFree: false, "it evens out the zones once it has been stable for long enough"),
             var found => found,
         };
 
-        var finder = new PlaceFinder(local, view, local.PeerReports.ReportOf, IsPaused);
+        var finder = new SeatFinder(local, view, local.PeerReports.ReportOf, IsPaused);
         if (Find(finder) is { IsFree: false } none)
         {
             return (finder, none);
@@ -156,18 +156,18 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
         PeerAnswer[] answers = [.. (await local.AskOthersAsync(view.Voters, local.Ending).ConfigureAwait(false))
             .Where(answer => answer.IsOurs)];
-        finder = new PlaceFinder(local, view, id => Array.Find(answers, answer => answer.Member.Id == id)?.Cluster!.Report,
+        finder = new SeatFinder(local, view, id => Array.Find(answers, answer => answer.Member.Id == id)?.Cluster!.Report,
             IsPaused);
-        Place place = Find(finder);
-        return (finder, answers.Any(answer => answer.Member == place.Silent)
-            ? new Place(IsFree: false, $"{place.Silent!.Label} responds at its peer URL", place.Silent) : place);
+        SeatDecision seat = Find(finder);
+        return (finder, answers.Any(answer => answer.Member == seat.Silent)
+            ? new SeatDecision(IsFree: false, $"{seat.Silent!.Label} responds at its peer URL", seat.Silent) : seat);
     }
 
     /// <summary>Returns why another spare goes first; null if none does.</summary>
-    private string? FindBetter(PlaceFinder finder, Spare spare, Place place, TimeSpan waited)
+    private string? FindBetter(SeatFinder finder, Spare spare, SeatDecision seat, TimeSpan waited)
     {
-        (bool, int) rank = finder.RankOf(spare, place);
-        bool IsBetter(Spare other) => finder.Find(other) is { IsFree: true } free && free.IsForSpread == place.IsForSpread
+        (bool, int) rank = finder.RankOf(spare, seat);
+        bool IsBetter(Spare other) => finder.Find(other) is { IsFree: true } free && free.IsForSpread == seat.IsForSpread
             && finder.RankOf(other, free).CompareTo(rank) < 0;
         return Array.Find(local.Spares.All, IsBetter) switch
         {
@@ -180,7 +180,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
     /// <summary>
     /// Returns why no learner can be added now; null if one can. It removes a learner that is in the way and is dead or stalled.
     /// </summary>
-    private async Task<string?> MakeRoomAsync(ClusterView view, Spare spare, PlaceFinder finder)
+    private async Task<string?> MakeRoomAsync(ClusterView view, Spare spare, SeatFinder finder)
     {
         ClusterMember[] learners = [.. view.Sorted.Where(member => member.IsLearner)];
         bool IsDead(ClusterMember learner) => local.Silence.Of(learner.Id) >= PatienceWith(learner, view, spare);
@@ -219,8 +219,8 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
     /// most <see cref="SpareList.Lifetime"/>, because a host that is being drained cannot wait long.
     /// </summary>
     private static TimeSpan PatienceWith(ClusterMember learner, ClusterView view, Spare spare) =>
-        SeatHandover.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < PlaceFinder.PatienceOf(spare)
-            ? SpareList.Lifetime : PlaceFinder.PatienceOf(spare);
+        SeatHandover.PredecessorOf(view, learner.Id) is not null && SpareList.Lifetime < SeatFinder.PatienceOf(spare)
+            ? SpareList.Lifetime : SeatFinder.PatienceOf(spare);
 
     /// <summary>
     /// Whether a learner may be on its way to a vote, and is not meant to stay a learner. Until a learner that runs Quorate has
@@ -236,7 +236,7 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
     /// additional voter would raise the quorum, and the cluster would then depend on the newcomer. A running voter is removed
     /// afterwards, by <see cref="HandoverCompletion"/>, because the cluster would tolerate one failure less in between.
     /// </summary>
-    private async Task SeatAsync(ClusterView view, ClusterMember learner, Spare spare, Place place, PlaceFinder finder,
+    private async Task PromoteAsync(ClusterView view, ClusterMember learner, Spare spare, SeatDecision seat, SeatFinder finder,
         Func<bool> isWilling)
     {
         if (await _promotion.FindRefusalAsync(learner.Id, local.Ending).ConfigureAwait(false) is { } notReady)
@@ -244,12 +244,12 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
             throw notReady;
         }
 
-        if (place.Leaving is not null && finder.FindCutOff(learner) is { } cutOff)
+        if (seat.Leaving is not null && finder.FindCutOff(learner) is { } cutOff)
         {
             throw new EtcdException(Grpc.Core.StatusCode.Unavailable, $"{cutOff.Label} is not connected to this spare");
         }
 
-        if (place.Silent is { } dead)
+        if (seat.Silent is { } dead)
         {
             await changes.RemoveAsync(view, dead, $"it was silent for {PlacementReport.Text(local.Silence.Of(dead.Id))}",
                 () => local.Silence.Of(dead.Id) >= finder.PatienceWith(dead, spare) && local.IsConnected(learner.Id)
@@ -260,29 +260,29 @@ internal sealed class SpareOffers(MemberContext local, SeatChanges changes, Read
 
         byte[] promotion = new ClusterMember(learner.Id, [], "", [], false).ToJson(isPromotion: true);
         await changes.ProposeAsync(view, ConfChangeType.AddNode, learner.Id, promotion, () => isWilling()
-                && (place.Leaving is null ? view.Voters.Length < spare.Voters
+                && (seat.Leaving is null ? view.Voters.Length < spare.Voters
                     : local.IsConnected(learner.Id) && QuorumRules.CheckPromote(view, local.IsConnected) is null))
             .ConfigureAwait(false);
-        local.Changes.Record("MemberPromote", $"promoted {spare.Name}, because {place.Reason}");
+        local.Changes.Record("MemberPromote", $"promoted {spare.Name}, because {seat.Reason}");
     }
 
     /// <summary>Shows a pending replacement in status, for as long as a spare is there to make it.</summary>
-    private void Announce(Place place, Spare spare, bool isCopying)
+    private void Announce(SeatDecision seat, Spare spare, bool isCopying)
     {
         long since = local.Options.Time.GetTimestamp();
-        if (place.Silent is not { } silent)
+        if (seat.Silent is not { } silent)
         {
             return;
         }
 
-        string text = place switch
+        string text = seat switch
         {
-            { Remaining: null } => $"The spare {spare.Name} waits to replace {silent.Name}, because {place.Reason}",
+            { Remaining: null } => $"The spare {spare.Name} waits to replace {silent.Name}, because {seat.Reason}",
             { IsFree: true } when isCopying => $"The spare {spare.Name} replaces {silent.Name} when it has copied the data",
-            _ => $"A spare replaces {silent.Name} in {PlacementReport.Text(place.Remaining.Value)}, unless it returns. "
+            _ => $"A spare replaces {silent.Name} in {PlacementReport.Text(seat.Remaining.Value)}, unless it returns. "
                 + "To prevent that, run `etcdctl member pause-spares 1h`",
         };
-        local.Findings.ReplacementDue = place.Remaining;
+        local.Findings.ReplacementDue = seat.Remaining;
         local.Findings.Report("replacement", [new Concern(ConcernKind.ReplacementPending, silent.Id, text)],
             _ => local.IsLeader && local.Cluster.Members.ContainsKey(silent.Id) && !local.IsConnected(silent.Id) && !IsPaused
                 && (local.Options.Time.GetElapsedTime(since) < SpareList.Lifetime

@@ -5,7 +5,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Tests.Joining;
 
-public sealed class EmptyDirectoryTests
+public sealed class EmptyDirectoryWatcherTests
 {
     private readonly IFileSystem _files = new SimulatedDisk(1).Mount();
     private readonly SteppingClock _clock = new();
@@ -19,7 +19,7 @@ public sealed class EmptyDirectoryTests
     [InlineData("fixtures/peer/cert.pem", false)]
     public void The_temporary_files_of_a_copy_or_a_restore_count_as_data(string path, bool isData)
     {
-        EmptyDirectory directory = Watch();
+        EmptyDirectoryWatcher directory = Watch();
         Create(path);
 
         Assert.Equal(isData, directory.HasData);
@@ -29,7 +29,7 @@ public sealed class EmptyDirectoryTests
     public void The_empty_database_of_an_interrupted_start_does_not_hide_one_that_is_mounted_over_it()
     {
         Create("member/snap/db");
-        EmptyDirectory directory = Watch();
+        EmptyDirectoryWatcher directory = Watch();
         directory.CheckLeftovers(() => _changed = _clock.GetUtcNow());
         Assert.False(directory.HasData);
 
@@ -44,7 +44,7 @@ public sealed class EmptyDirectoryTests
     [InlineData(0, 0, true)]
     public async Task A_step_of_the_clock_does_not_make_a_copy_look_like_a_mount(int hoursBefore, int hoursAfter, bool isMount)
     {
-        EmptyDirectory directory = Watch();
+        EmptyDirectoryWatcher directory = Watch();
         _clock.Monotonic.Advance(TimeSpan.FromMinutes(1));
         _clock.Offset += TimeSpan.FromHours(hoursBefore);
         Create("member/snap/db");
@@ -59,7 +59,7 @@ public sealed class EmptyDirectoryTests
         Assert.Equal(isMount, await isComplete);
     }
 
-    private EmptyDirectory Watch() => new(_files, "/data", "/data/member/wal", _clock, _ => _changed);
+    private EmptyDirectoryWatcher Watch() => new(_files, "/data", "/data/member/wal", _clock, _ => _changed);
 
     private void Create(string path)
     {

@@ -18,7 +18,7 @@ namespace Quorate.Replication.Upkeep.Polling;
 /// <param name="learn">
 /// Stores a lineage that this member has learned from its peers, because it could not derive one from its own log.
 /// </param>
-internal sealed class PeerChecks(MemberContext local, LostDataCheck lostData, Action<Lineage> learn)
+internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Action<Lineage> learn)
 {
     private const int TicksPerRound = 2;
     private const int FailuresToReport = 4;

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Spares;
 /// members and the reports of its voters.
 /// </summary>
 /// <param name="reportOf">Returns null for a peer that has not responded, or runs Go etcd.</param>
-internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ulong, ContactListResponse?> reportOf,
+internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulong, ContactListResponse?> reportOf,
     bool isPaused)
 {
     /// <summary>
@@ -34,17 +34,18 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     /// <param name="learner">
     /// The spare's member id, or 0 if it has none yet. A learner can succeed only the running voter that it was added for.
     /// </param>
-    public Place Find(Spare spare, ulong learner = 0)
+    public SeatDecision Find(Spare spare, ulong learner = 0)
     {
         if (spare.Obstacle.Length > 0 || SeatHandover.FindOpen(view) is not null)
         {
-            return new Place(IsFree: false, spare.Obstacle.Length > 0 ? spare.Obstacle : "another seat is being handed over");
+            return new SeatDecision(IsFree: false,
+                spare.Obstacle.Length > 0 ? spare.Obstacle : "another seat is being handed over");
         }
 
         // A pause does not hold up a drain, because that host is going to be destroyed anyway.
-        Place empty = FindEmpty(spare);
+        SeatDecision empty = FindEmpty(spare);
         empty = isPaused && (empty.Silent is null || !IsUrgent(empty.Silent))
-            ? new Place(IsFree: false, "the spares are paused") : empty;
+            ? new SeatDecision(IsFree: false, "the spares are paused") : empty;
         if (empty.IsFree || _voters.Any(voter => voter.Name == spare.Name))
         {
             return empty;
@@ -55,7 +56,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
             .OrderBy(voter => (ZoneOf(voter) != spare.Zone, voter.Id == local.Id, reportOf(voter.Id)?.LeaderPriority))];
         if (Array.Find(running, IsDraining) is { } drained)
         {
-            return new Place(IsFree: true, $"{drained.Label} was drained") { Leaving = drained };
+            return new SeatDecision(IsFree: true, $"{drained.Label} was drained") { Leaving = drained };
         }
 
         // Move a seat only from a zone that has at least two voters more than the spare's zone. Each move then makes the zones
@@ -65,7 +66,7 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
             && _voters.All(voter => local.IsConnected(voter.Id) && ZoneOf(voter).Length > 0 && !IsDraining(voter));
         return maySpread && running.Where(CanWaitAsSpare).MaxBy(voter => CountIn(ZoneOf(voter))) is { } crowded
             && CountIn(ZoneOf(crowded)) > CountIn(spare.Zone) + 1
-            ? new Place(IsFree: true, $"zone {ZoneOf(crowded)} had too many voters") { Leaving = crowded, IsForSpread = true }
+            ? new(IsFree: true, $"zone {ZoneOf(crowded)} had too many voters") { Leaving = crowded, IsForSpread = true }
             : empty;
     }
 
@@ -73,8 +74,8 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     /// Orders the spares that could take a seat; the lowest rank goes first. A spare whose copy may fail goes last. The crowd is
     /// the number of remaining voters in the spare's zone, or in any zone if the spare has none.
     /// </summary>
-    public (bool IsDoubted, int Crowd) RankOf(Spare spare, Place place) => (spare.Doubt.Length > 0, _voters.Count(voter =>
-        local.IsConnected(voter.Id) && voter.Id != place.Leaving?.Id && ZoneOf(voter) is { Length: > 0 } zone
+    public (bool IsDoubted, int Crowd) RankOf(Spare spare, SeatDecision seat) => (spare.Doubt.Length > 0, _voters.Count(voter =>
+        local.IsConnected(voter.Id) && voter.Id != seat.Leaving?.Id && ZoneOf(voter) is { Length: > 0 } zone
         && (zone == spare.Zone || spare.Zone.Length == 0)));
 
     /// <summary>
@@ -98,14 +99,14 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
     private static bool HasLink(ContactListResponse? report, ClusterMember peer) =>
         report is not null && report.Contacts.Any(contact => contact.MemberId == peer.Id && contact.IsConnected);
 
-    private Place FindEmpty(Spare spare)
+    private SeatDecision FindEmpty(Spare spare)
     {
         // If a voter has the spare's name, the spare may take only that voter's seat, so that no two members get the same name.
         ClusterMember? namesake = Array.Find(_voters, voter => voter.Name == spare.Name);
         if (namesake is null && _voters.Length < spare.Voters
             && QuorumRules.CheckAdd(view, isLearner: false, local.IsConnected) is null)
         {
-            return new Place(IsFree: true, $"the cluster had {_voters.Length} of {spare.Voters} voters");
+            return new SeatDecision(IsFree: true, $"the cluster had {_voters.Length} of {spare.Voters} voters");
         }
 
         ClusterMember silent = namesake
@@ -113,17 +114,18 @@ internal sealed class PlaceFinder(MemberContext local, ClusterView view, Func<ul
         TimeSpan patience = PatienceWith(silent, spare);
         if (!IsSilent(silent) || patience == TimeSpan.MaxValue)
         {
-            return new Place(IsFree: false,
+            return new SeatDecision(IsFree: false,
                 namesake is null ? $"the cluster has {_voters.Length} voters" : $"{namesake.Label} has the same name");
         }
 
         return SilenceOf(silent) switch
         {
-            _ when _voters.Length > spare.Voters => new Place(IsFree: false,
+            _ when _voters.Length > spare.Voters => new SeatDecision(IsFree: false,
                 $"the cluster has more than {spare.Voters} voters, and only an operator shrinks it", silent),
-            null => new Place(IsFree: false, $"no majority confirms that {silent.Label} is silent: the others do not respond, or "
+            null => new SeatDecision(IsFree: false,
+                $"no majority confirms that {silent.Label} is silent: the others do not respond, or "
                 + "run Go etcd or Quorate before 0.5.0, which cannot tell", silent),
-            { } silence => new Place(silence >= patience,
+            { } silence => new SeatDecision(silence >= patience,
                 $"{silent.Label} was silent for {PlacementReport.Text(silence)}", silent)
             {
                 Remaining = silence < patience ? patience - silence : TimeSpan.Zero,
