@@ -24,11 +24,11 @@ public static class EtcdResourceExtensions
         [ResourceName] string name, int? port = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        builder.Services.TryAddSingleton<TemporaryData>();
+        builder.Services.TryAddSingleton<TemporaryDataRoot>();
         var member = new EtcdResource(name, builder.AppHostDirectory);
         return builder.AddResource(member)
             .WithHttpEndpoint(port, name: EtcdResource.EndpointName)
-            .WithArgs(MemberProgram.DotnetArguments())
+            .WithArgs(EtcdEntryPoint.DotnetArguments())
             .WithArgs(context => Array.ForEach(Flags(member, context.ExecutionContext.Services), context.Args.Add))
             .WithHttpHealthCheck("/health", endpointName: EtcdResource.EndpointName)
             .WithUrlForEndpoint(EtcdResource.EndpointName, url => url.DisplayLocation = UrlDisplayLocation.DetailsOnly)
@@ -49,7 +49,7 @@ public static class EtcdResourceExtensions
     private static object[] Flags(EtcdResource member, IServiceProvider services) =>
     [
         "--name", member.Name,
-        "--data-dir", member.DataDirectory ?? services.GetRequiredService<TemporaryData>().DirectoryOf(member),
+        "--data-dir", member.DataDirectory ?? services.GetRequiredService<TemporaryDataRoot>().DirectoryOf(member),
         "--listen-client-urls",
         ReferenceExpression.Create($"http://localhost:{member.ClientEndpoint.Property(EndpointProperty.TargetPort)}"),
         "--advertise-client-urls", member.ClientEndpoint,

@@ -13,7 +13,7 @@ namespace Quorate.Client;
 /// <para>
 /// The invariant is that a view equals the cluster's range at the view's revision. The first view is read in pages that all name
 /// the same revision. Each later view results from applying whole revisions, in order, from a watch that starts no later than the
-/// next revision. A view advances without changes only if <c>CacheProgress</c> confirms that there were none.
+/// next revision. A view advances without changes only if <c>CacheProgressCheck</c> confirms that there were none.
 /// </para>
 /// <para>
 /// A watch that simply resumed after an interruption could break this. After a restore from a snapshot, the cluster uses the same
@@ -66,7 +66,7 @@ public class EtcdCache : IAsyncDisposable
     /// The latest view that the cache has. While <see cref="IsCurrent"/> is true, it is at most slightly behind the cluster.
     /// Otherwise it can be of any age.
     /// </summary>
-    public virtual CacheView Current => _current ?? throw MockSupport.NotOverridden(this);
+    public virtual CacheView Current => _current ?? throw MockErrors.NotOverridden(this);
 
     /// <summary>
     /// Whether the cache follows the cluster. It is false from the moment at which the client notices an outage or a refusal
@@ -75,7 +75,7 @@ public class EtcdCache : IAsyncDisposable
     public virtual bool IsCurrent =>
         !Client.Connection.Endpoints.IsDisposed && Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
 
-    private EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
+    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
     /// <exception cref="EtcdException">
@@ -257,7 +257,7 @@ public class EtcdCache : IAsyncDisposable
             EndsAfterInterruption = true,
             Interrupted = Interrupt,
         };
-        var progress = new CacheProgress(Client, _range, reader);
+        var progress = new CacheProgressCheck(Client, _range, reader);
         _reader = reader;
         try
         {

@@ -128,7 +128,7 @@ public partial class EtcdClient
     /// </summary>
     /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
     public virtual async Task<ClusterVerdict> GetVerdictAsync(CancellationToken cancellation = default) =>
-        (await EndpointAudit.LookAsync(Connection, cancellation).ConfigureAwait(false)).Verdict;
+        (await EndpointClusterCheck.LookAsync(Connection, cancellation).ConfigureAwait(false)).Verdict;
 
     /// <summary>
     /// Replaces a voter, and returns the new one. A dead voter is removed first. One that runs is removed after the new member
@@ -145,7 +145,7 @@ public partial class EtcdClient
         IProgress<MemberChangeProgress>? progress = null, CancellationToken cancellation = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(replacement.Member);
-        var goal = new MemberGoal(replacement.Member, replacement.NewName, replacement.NewPeerUrls);
+        var goal = new MemberChangeGoal(replacement.Member, replacement.NewName, replacement.NewPeerUrls);
         return await MemberChanger.RunAsync(Connection, goal, progress, cancellation).ConfigureAwait(false);
     }
 
@@ -161,7 +161,7 @@ public partial class EtcdClient
         ArgumentException.ThrowIfNullOrEmpty(name);
         string[] urls = [.. peerUrls];
         return urls.Length == 0 ? throw new ArgumentException("the new member needs a peer URL", nameof(peerUrls))
-            : await MemberChanger.RunAsync(Connection, new MemberGoal(null, name, urls), progress, cancellation)
+            : await MemberChanger.RunAsync(Connection, new MemberChangeGoal(null, name, urls), progress, cancellation)
                 .ConfigureAwait(false);
     }
 

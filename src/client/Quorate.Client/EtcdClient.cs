@@ -15,12 +15,12 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
 {
     private readonly KeyNamespace? _namespace;
     private readonly LeasingConnection? _connection;
-    private readonly WatchStreams? _watches;
+    private readonly WatchStreamPool? _watches;
 
     public EtcdClient(EtcdClientOptions options)
     {
         _connection = new LeasingConnection(options);
-        _watches = new WatchStreams(_connection);
+        _watches = new WatchStreamPool(_connection);
     }
 
     /// <param name="endpoints">
@@ -43,9 +43,9 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// <summary>The options of the client, with the defaults filled in.</summary>
     public virtual EtcdClientOptions Options => Connection.Options;
 
-    internal LeasingConnection Connection => _connection ?? throw MockSupport.NotOverridden(this);
+    internal LeasingConnection Connection => _connection ?? throw MockErrors.NotOverridden(this);
 
-    internal WatchStreams Watches => _watches ?? throw MockSupport.NotOverridden(this);
+    internal WatchStreamPool Watches => _watches ?? throw MockErrors.NotOverridden(this);
 
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and

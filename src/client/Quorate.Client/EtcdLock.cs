@@ -36,7 +36,7 @@ public class EtcdLock : IAsyncDisposable
     /// <summary>True if the lock ended unexpectedly. False while it is held, and after it or its session was disposed.</summary>
     public virtual bool IsLost => Entry.IsLost;
 
-    private LockQueueEntry Entry => _entry ?? throw MockSupport.NotOverridden(this);
+    private LockQueueEntry Entry => _entry ?? throw MockErrors.NotOverridden(this);
 
     /// <summary>Releases the lock. If no member can be reached, the release is repeated in the background.</summary>
     public virtual ValueTask DisposeAsync() => _entry is null ? default : new(_entry.LeaveAsync());

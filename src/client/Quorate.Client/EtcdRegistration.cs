@@ -38,9 +38,9 @@ public class EtcdRegistration : IAsyncDisposable
     /// <summary>The key.</summary>
     public virtual EtcdBytes Key { get; }
 
-    private EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
+    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
 
-    private LeasedKey Leased { get => field ?? throw MockSupport.NotOverridden(this); set; }
+    private LeasedKey Leased { get => field ?? throw MockErrors.NotOverridden(this); set; }
 
     /// <summary>Changes the value.</summary>
     /// <exception cref="EtcdException">

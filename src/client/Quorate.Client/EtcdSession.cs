@@ -17,7 +17,7 @@ public class EtcdSession : IAsyncDisposable
     /// <summary>Creates an instance for mocking.</summary>
     protected EtcdSession() => (_isClosed, UnusedLockKeys) = (1, new(this));
 
-    public virtual EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
+    public virtual EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
 
     public virtual long LeaseId => Lease.Id;
 
@@ -34,7 +34,7 @@ public class EtcdSession : IAsyncDisposable
     /// </summary>
     public virtual bool IsLost => Lease.End.IsLoss;
 
-    internal KeptLease Lease => field ?? throw MockSupport.NotOverridden(this);
+    internal KeptLease Lease => field ?? throw MockErrors.NotOverridden(this);
 
     internal UnusedLockKeys UnusedLockKeys { get; }
 

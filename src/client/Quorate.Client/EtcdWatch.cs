@@ -42,7 +42,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
 
     internal bool WasInterrupted => Reader.WasInterrupted;
 
-    private WatchReader Reader => _reader ?? throw MockSupport.NotOverridden(this);
+    private WatchReader Reader => _reader ?? throw MockErrors.NotOverridden(this);
 
     /// <exception cref="InvalidOperationException">The watch has already been read.</exception>
     public virtual async IAsyncEnumerator<WatchBatch> GetAsyncEnumerator(CancellationToken cancellationToken = default)

@@ -33,7 +33,7 @@ public class EtcdWork
     {
     }
 
-    private EtcdClient Client => field ?? throw MockSupport.NotOverridden(this);
+    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
 
     private Dictionary<EtcdBytes, EtcdPair?> Known { get; } = [];
 

@@ -26,7 +26,7 @@ internal sealed class LockQueueEntry
     private readonly bool _ownsSession;
     private readonly LockQueue _queue;
     private readonly EtcdBytes _turn;
-    private readonly EndSignal _end;
+    private readonly LeaseEndSignal _end;
     private readonly CancellationTokenSource _left = new();
     private readonly Lock _leaving = new();
     private readonly int _interruptions;

@@ -307,8 +307,8 @@ internal sealed class WatchReader : IDisposable
         (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
         if (!response.Created)
         {
-            // A progress report for a whole shared stream may not apply to this watch. StreamProgress decides that, and Close
-            // uses its result.
+            // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides that, and
+            // Close uses its result.
             if (Purpose is null || response.WatchId != SharedWatchStream.AllWatches)
             {
                 Advance(response);

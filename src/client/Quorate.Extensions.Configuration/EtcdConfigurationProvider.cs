@@ -18,7 +18,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     private readonly EtcdClient _client;
     private readonly EtcdBytes _prefix;
     private readonly BackgroundLoop _loop;
-    private readonly SettingNames _names;
+    private readonly SettingsParser _names;
     private Task? _following;
     private volatile bool _isNotifying;
     private int _isDisposed;
@@ -34,7 +34,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
             ? options with { LoggerFactory = new StandardErrorLogger(Category) } : options);
         ILogger logger = _client.Options.LoggerFactory.CreateLogger(Category);
         _loop = new BackgroundLoop($"The reloading of the settings {source.Prefix}", logger, _client.Options.TimeProvider);
-        _names = new SettingNames(logger);
+        _names = new SettingsParser(logger);
     }
 
     /// <summary>Blocks until the settings are known, because services that start next may need them.</summary>

@@ -9,7 +9,7 @@ namespace Quorate.Orleans.Clustering;
 internal sealed class EtcdGatewayList(EtcdClient client, IOptions<ClusterOptions> cluster, IOptions<GatewayOptions> gateways,
     string prefix) : IGatewayListProvider
 {
-    private readonly MembershipKeys _keys = new(prefix, cluster.Value.ClusterId);
+    private readonly MembershipSchema _keys = new(prefix, cluster.Value.ClusterId);
 
     public TimeSpan MaxStaleness => gateways.Value.GatewayListRefreshPeriod;
 

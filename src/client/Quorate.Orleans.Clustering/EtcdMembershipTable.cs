@@ -10,7 +10,7 @@ namespace Quorate.Orleans.Clustering;
 /// </summary>
 internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOptions> cluster, string prefix) : IMembershipTable
 {
-    private readonly MembershipKeys _keys = new(prefix, cluster.Value.ClusterId);
+    private readonly MembershipSchema _keys = new(prefix, cluster.Value.ClusterId);
 
     public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
     {
@@ -22,7 +22,7 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
     }
 
     public Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) =>
-        client.DeleteAsync(KeyRange.Prefix(new MembershipKeys(prefix, clusterId).All), cancellationToken);
+        client.DeleteAsync(KeyRange.Prefix(new MembershipSchema(prefix, clusterId).All), cancellationToken);
 
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
     {
@@ -32,7 +32,7 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
             if (entry.Status != SiloStatus.Active && last < beforeDate.UtcDateTime)
             {
                 string row = _keys.RowOf(entry.SiloAddress);
-                await client.CommitAsync(new EtcdTransaction().If(MembershipKeys.IsAt(row, etag))
+                await client.CommitAsync(new EtcdTransaction().If(MembershipSchema.IsAt(row, etag))
                     .Then(Operation.Delete(row), Operation.Delete(_keys.AliveOf(entry.SiloAddress))), cancellationToken)
                     .ConfigureAwait(false);
             }
@@ -61,14 +61,14 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
     {
         string row = _keys.RowOf(entry.SiloAddress);
         TransactionResult result = await client.CommitAsync(new EtcdTransaction()
-            .If(MembershipKeys.IsAt(_keys.Version, tableVersion.VersionEtag), MembershipKeys.IsAt(row, etag))
+            .If(MembershipSchema.IsAt(_keys.Version, tableVersion.VersionEtag), MembershipSchema.IsAt(row, etag))
             .Then(Operation.Put(_keys.Version, tableVersion.Version.ToString(CultureInfo.InvariantCulture)),
-                Operation.Put(row, MembershipKeys.Write(entry))), cancellationToken).ConfigureAwait(false);
+                Operation.Put(row, MembershipSchema.Write(entry))), cancellationToken).ConfigureAwait(false);
         return result.Succeeded;
     }
 
     public Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default) =>
-        client.PutAsync(_keys.AliveOf(entry.SiloAddress), MembershipKeys.Text(entry.IAmAliveTime), cancellationToken);
+        client.PutAsync(_keys.AliveOf(entry.SiloAddress), MembershipSchema.Text(entry.IAmAliveTime), cancellationToken);
 
     // The interface still requires these obsolete overloads, which take no cancellation token.
     Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) =>

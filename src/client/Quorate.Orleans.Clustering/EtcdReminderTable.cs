@@ -45,7 +45,7 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
             json.WriteStartObject();
             json.WriteString("grain", entry.GrainId.ToString());
             json.WriteString("name", entry.ReminderName);
-            json.WriteString("startAt", MembershipKeys.Text(entry.StartAt));
+            json.WriteString("startAt", MembershipSchema.Text(entry.StartAt));
             json.WriteNumber("periodTicks", entry.Period.Ticks);
             json.WriteEndObject();
         }
@@ -58,7 +58,7 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
     public async Task<bool> RemoveRow(GrainId grainId, string reminderName, string eTag, CancellationToken cancellationToken)
     {
         string key = Key(grainId, reminderName);
-        return (await client.CommitAsync(new EtcdTransaction().If(MembershipKeys.IsAt(key, eTag)).Then(Operation.Delete(key)),
+        return (await client.CommitAsync(new EtcdTransaction().If(MembershipSchema.IsAt(key, eTag)).Then(Operation.Delete(key)),
             cancellationToken).ConfigureAwait(false)).Succeeded;
     }
 

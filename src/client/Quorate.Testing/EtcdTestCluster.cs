@@ -23,7 +23,7 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     private static readonly TimeSpan s_longestRenewal = TimeSpan.FromSeconds(2);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("etcd-").FullName;
-    private readonly ShiftedTime _time = new();
+    private readonly AdvanceableClock _time = new();
     private readonly RestartableMember[] _members;
     private readonly string[] _endpoints;
     private readonly List<EtcdClient> _clients = [];

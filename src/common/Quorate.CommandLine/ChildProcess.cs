@@ -73,7 +73,7 @@ public static partial class ChildProcess
 
         // Disposing of the registration waits for a callback that is running. After a stop, this method therefore returns only
         // when the descendants have ended too.
-        using CancellationTokenRegistration stopping = stop.Register(() => ProcessTree.End(process, grace));
+        using CancellationTokenRegistration stopping = stop.Register(() => ProcessTreeKiller.End(process, grace));
         int status;
         while (WaitPid(process, out status, 0) < 0)
         {

@@ -208,8 +208,8 @@ public sealed class FlagSet
 
     private static string ToPlain(Flag flag, string value) => flag.Kind switch
     {
-        Kind.Bytes => NumberUnit.Bytes.ToPlain(value),
-        Kind.Seconds => NumberUnit.Seconds.ToPlain(value),
+        Kind.Bytes => IntegerFlagUnit.Bytes.ToPlain(value),
+        Kind.Seconds => IntegerFlagUnit.Seconds.ToPlain(value),
         _ => value,
     };
 

@@ -20,14 +20,14 @@ internal static class ProgramHost
 
         StandardStreams.EnsureOpen();
         InheritedSignals.Prepare();
-        InitProcess.ExitOnUnhandledSignals();
+        Pid1SignalHandler.ExitOnUnhandledSignals();
         if (!SystemLibraries.AreFound())
         {
             return ExitCodes.Error;
         }
 
         UnusedSignals.IgnoreAll();
-        VisibleWriter.WrapStandardError();
+        EscapingWriter.WrapStandardError();
         return RunAndReport(program);
     }
 
@@ -76,7 +76,7 @@ internal static class ProgramHost
         }
 
         Console.SetOut(new StreamWriter(Console.OpenStandardOutput(), utf8) { AutoFlush = true, NewLine = "\n" });
-        VisibleWriter.WrapStandardError();
+        EscapingWriter.WrapStandardError();
         return mayBeService ? WindowsService.Run(program) : program();
     }
 

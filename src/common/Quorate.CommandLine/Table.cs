@@ -41,7 +41,8 @@ public sealed class Table(params string[] columns)
     /// <summary>Formats the table without borders, with one line for each row and left-aligned cells.</summary>
     internal string ToColumns()
     {
-        string[][] rows = [[.. columns.Select(Header)], .. _rows.Select(row => Array.ConvertAll(row, VisibleText.OneLine))];
+        string[][] rows = [[.. columns.Select(Header)],
+            .. _rows.Select(row => Array.ConvertAll(row, InvisibleCharEscaper.OneLine))];
         int[] widths = [.. columns.Select((_, at) => rows.Max(row => row[at].Length))];
         return string.Concat(rows.Select(row =>
             string.Join("  ", row.Select((cell, at) => cell.PadRight(widths[at]))).TrimEnd() + "\n"));
@@ -70,7 +71,7 @@ public sealed class Table(params string[] columns)
     private static string[] Lines(string cell)
     {
         // Escapes make a cell wider, so they must be in place before it is measured.
-        cell = VisibleText.Lines(cell.Trim());
+        cell = InvisibleCharEscaper.Lines(cell.Trim());
         if (cell.Length <= WrapWidth || !cell.Contains(' ', StringComparison.Ordinal))
         {
             return cell.Split('\n');

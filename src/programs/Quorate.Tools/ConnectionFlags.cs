@@ -193,7 +193,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
 
     private async Task<IReadOnlyList<string>> DiscoverAsync(string domain)
     {
-        IReadOnlyList<ServiceTarget> targets;
+        IReadOnlyList<SrvMemberAddress> targets;
         try
         {
             targets = await SrvDiscovery.FindClientsAsync(domain, flags.Get(DiscoverySrvName), CancellationToken.None)
@@ -205,7 +205,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         }
 
         var found = new List<string>();
-        foreach (ServiceTarget target in targets)
+        foreach (SrvMemberAddress target in targets)
         {
             // As in the original etcdctl, the name ends with a dot, which marks it as complete.
             string endpoint = (target with { Host = $"{target.Host}." }).Url;

@@ -49,7 +49,7 @@ internal sealed class ConsoleProgress : IDisposable
     {
         lock (_lock)
         {
-            VisibleWriter.RawError.Write(_isDrawn ? ClearLine : "");
+            EscapingWriter.RawError.Write(_isDrawn ? ClearLine : "");
             _isDrawn = false;
             write();
         }
@@ -71,7 +71,7 @@ internal sealed class ConsoleProgress : IDisposable
             string line = string.Join("; ", ((string[])[Status, work]).Where(part => part.Length > 0));
             if (_isTerminal && (_isDrawn || line.Length > 0))
             {
-                VisibleWriter.RawError.Write(ClearLine + VisibleText.OneLine(line));
+                EscapingWriter.RawError.Write(ClearLine + InvisibleCharEscaper.OneLine(line));
                 _isDrawn = true;
             }
             else if (work.Length > 0)

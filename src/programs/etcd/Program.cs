@@ -10,6 +10,6 @@ return ProgramHost.Run(() => RunAsync().GetAwaiter().GetResult(), mayBeService: 
 
 Task<int> RunAsync()
 {
-    Supervisor.Default.Run("container-size", () => Task.Run(ContainerSize.FollowAsync), CancellationToken.None);
+    Supervisor.Default.Run("container-size", () => Task.Run(MemoryLimitWatcher.FollowAsync), CancellationToken.None);
     return ProxyProgram.Takes(args) ? ProxyProgram.RunAsync(args) : EtcdProgram.RunAsync(args);
 }

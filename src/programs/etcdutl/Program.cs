@@ -6,6 +6,6 @@ return ProgramHost.Run(Run, mayBeService: true);
 int Run()
 {
     using var output = new StreamWriter(StandardOutput.Open());
-    Console.SetOut(new VisibleWriter(output));
+    Console.SetOut(new EscapingWriter(output));
     return UtlProgram.Run(ProgramArguments.Exact(args));
 }

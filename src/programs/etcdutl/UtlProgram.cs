@@ -38,13 +38,13 @@ internal static class UtlProgram
             "Confirms that the backed-up cluster was wiped or replaced on purpose, so that backup files from before that event "
             + "may expire. After such an event, the backup continues in a new series. Pass the name of "
             + "the newest series, as shown by \"backup list\"",
-            "etcdutl backup accept /backup/etcd history-0002", StoreFlags.Add, BackupAcceptCommand.Run),
+            "etcdutl backup accept /backup/etcd history-0002", BackupStoreFlags.Add, BackupAcceptCommand.Run),
         new("backup extract", "<backup> <name> <output>",
             "Copies one of a backup's files, such as a snapshot, to a local file, and decrypts and decompresses the copy",
             "etcdutl backup extract /backup/etcd history-0001/base-000000000042-00000001.db snapshot.db",
-            StoreFlags.Add, BackupExtractCommand.Run),
+            BackupStoreFlags.Add, BackupExtractCommand.Run),
         new("backup list", "<backup>", "Lists the revisions and points in time that can be restored from a backup",
-            "etcdutl backup list /backup/etcd", StoreFlags.Add, BackupListCommand.Run),
+            "etcdutl backup list /backup/etcd", BackupStoreFlags.Add, BackupListCommand.Run),
         new("backup restore", "<backup>",
             "Restores any revision or point in time from a backup into a data directory for one member of a new cluster",
             "etcdutl backup restore /backup/etcd --time 2026-12-23T10:00Z --data-dir m1.etcd",

@@ -19,7 +19,7 @@ public sealed partial class AuthStore
     private static readonly byte[] s_revisionKey = [.. "authRevision"u8];
 
     private readonly AuthOptions _options;
-    private readonly ITokens _tokens;
+    private readonly ITokenProvider _tokens;
     private readonly PasswordVerifier _verifier;
     private Backend _backend;
     private AuthView _view;
@@ -37,7 +37,7 @@ public sealed partial class AuthStore
             _ => throw new AuthException("auth: invalid auth options"),
         };
         _view = Load();
-        Bytes = AuthSize.Of(_view);
+        Bytes = AuthMemoryEstimate.Of(_view);
     }
 
     public AuthView View => Volatile.Read(ref _view);
@@ -65,7 +65,7 @@ public sealed partial class AuthStore
         _backend = backend;
         _tokens.ForgetAll();
         Set(Load());
-        Bytes = AuthSize.Of(_view);
+        Bytes = AuthMemoryEstimate.Of(_view);
     }
 
     /// <inheritdoc cref="SimpleTokens.Trim"/>
@@ -161,7 +161,7 @@ public sealed partial class AuthStore
         _backend.Delete(Buckets.AuthUsers, user.Name.ToByteArray());
         _tokens.Forget(request.Name);
         Change(view with { Users = Without(view.Users, request.Name) });
-        Bytes -= AuthSize.Of(user);
+        Bytes -= AuthMemoryEstimate.Of(user);
         return new AuthUserDeleteResponse();
     }
 
@@ -281,13 +281,13 @@ public sealed partial class AuthStore
                 User user = old.Clone();
                 user.Roles.Remove(request.Role);
                 users[name] = user;
-                Bytes += AuthSize.Of(user) - AuthSize.Of(old);
+                Bytes += AuthMemoryEstimate.Of(user) - AuthMemoryEstimate.Of(old);
                 _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
             }
         }
 
         Change(view with { Users = users, Roles = Without(view.Roles, request.Role) });
-        Bytes -= AuthSize.Of(role);
+        Bytes -= AuthMemoryEstimate.Of(role);
         return new AuthRoleDeleteResponse();
     }
 
@@ -296,7 +296,7 @@ public sealed partial class AuthStore
 
     /// <param name="isOrderCertain">
     /// False if an etcd that was built with a Go version before 1.24 may put the role's permissions into a different order (see
-    /// <c>PermissionOrder</c>).
+    /// <c>PermissionSorter</c>).
     /// </param>
     internal AuthRoleGrantPermissionResponse RoleGrantPermission(AuthRoleGrantPermissionRequest request, out bool isOrderCertain)
     {
@@ -317,7 +317,7 @@ public sealed partial class AuthStore
         }
         else
         {
-            isOrderCertain = PermissionOrder.Add(role.KeyPermission, permission.Clone());
+            isOrderCertain = PermissionSorter.Add(role.KeyPermission, permission.Clone());
         }
 
         PutRole(view, role);
@@ -374,7 +374,7 @@ public sealed partial class AuthStore
     {
         _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
         string name = ForeignText.Decode(user.Name.Span);
-        Bytes += AuthSize.Of(user) - AuthSize.Of(view.Users.GetValueOrDefault(name));
+        Bytes += AuthMemoryEstimate.Of(user) - AuthMemoryEstimate.Of(view.Users.GetValueOrDefault(name));
         Change(view with { Users = new Dictionary<string, User>(view.Users) { [name] = user } });
     }
 
@@ -393,7 +393,7 @@ public sealed partial class AuthStore
     {
         _backend.Put(Buckets.AuthRoles, role.Name.ToByteArray(), role.ToByteArray());
         string name = ForeignText.Decode(role.Name.Span);
-        Bytes += AuthSize.Of(role) - AuthSize.Of(view.Roles.GetValueOrDefault(name));
+        Bytes += AuthMemoryEstimate.Of(role) - AuthMemoryEstimate.Of(view.Roles.GetValueOrDefault(name));
         Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [name] = role } });
     }
 

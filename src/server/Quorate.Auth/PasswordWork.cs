@@ -12,7 +12,7 @@ public static class PasswordWork
 {
     private static readonly int s_most = Math.Max(1, Environment.ProcessorCount - 1);
     private static readonly SemaphoreSlim s_free = new(s_most);
-    private static readonly ThreadGroup s_threads = new("password", s_most, kept: 1);
+    private static readonly DedicatedThreadPool s_threads = new("password", s_most, kept: 1);
 
     /// <summary>Runs a computation when a thread is free. A computation that is cancelled before that never starts.</summary>
     public static async Task<T> RunAsync<T>(Func<T> compute, CancellationToken cancellation)
@@ -28,6 +28,6 @@ public static class PasswordWork
         }
     }
 
-    /// <inheritdoc cref="ThreadGroup.Prepare"/>
+    /// <inheritdoc cref="DedicatedThreadPool.Prepare"/>
     internal static void Prepare() => s_threads.Prepare();
 }

@@ -11,15 +11,15 @@ internal sealed class RangePermissions
 {
     private readonly List<(byte[] Start, byte[]? Below)> _read;
     private readonly List<(byte[] Start, byte[]? Below)> _write;
-    private readonly EmptyRangeRule _emptyRead;
-    private readonly EmptyRangeRule _emptyWrite;
+    private readonly EmptyRangeAccessRule _emptyRead;
+    private readonly EmptyRangeAccessRule _emptyWrite;
 
     public RangePermissions(IEnumerable<Role> roles)
     {
         Permission[] all = [.. roles.SelectMany(role => role.KeyPermission)];
         (byte[], byte[]?)[] read = RangesOf(all, Permission.Types.Type.Read), write = RangesOf(all, Permission.Types.Type.Write);
-        (_read, _emptyRead) = (Join(read), new EmptyRangeRule(read));
-        (_write, _emptyWrite) = (Join(write), new EmptyRangeRule(write));
+        (_read, _emptyRead) = (Join(read), new EmptyRangeAccessRule(read));
+        (_write, _emptyWrite) = (Join(write), new EmptyRangeAccessRule(write));
     }
 
     /// <param name="ordersByEnd">Whether to judge an empty range as etcd 3.7 does, or as earlier versions do.</param>
@@ -59,7 +59,7 @@ internal sealed class RangePermissions
     private static (byte[], byte[]?)[] RangesOf(Permission[] all, Permission.Types.Type type) =>
         [.. all.Where(each => each.PermType == type || each.PermType == Permission.Types.Type.Readwrite).Select(RangeOf)];
 
-    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, EmptyRangeRule empty, KeyRange wanted,
+    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, EmptyRangeAccessRule empty, KeyRange wanted,
         bool ordersByEnd)
     {
         byte[]? below = wanted.IsSingleKey ? After(wanted.Start) : wanted.Below;

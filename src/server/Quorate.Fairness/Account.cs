@@ -30,23 +30,23 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
     /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>
-    public ConnectionCharges StartCharges(Action<int>? countWaiting = null, Caller? caller = null) =>
+    public ConnectionCallMemory StartCharges(Action<int>? countWaiting = null, Caller? caller = null) =>
         new(this, countWaiting) { Caller = caller ?? Caller.None };
 
     /// <summary>
     /// Returns a new counter for the memory of calls or watchers, which cannot be evicted. Its first 64 KiB are granted even if
     /// the budget is used up.
     /// </summary>
-    public ByteCounter CountCalls() => new(Reserve(evict: null), step: 32 * 1024);
+    public BudgetedByteCounter CountCalls() => new(Reserve(evict: null), step: 32 * 1024);
 
     /// <summary>
     /// Returns a new counter for the memory of a queue. Its first 4 KiB are granted even if the budget is used up.
     /// </summary>
     /// <param name="evict">
-    /// Called when the budget takes the memory back. It must empty the queue and call <see cref="ByteCounter.Clear"/>. Null if
-    /// the queue cannot be evicted.
+    /// Called when the budget takes the memory back. It must empty the queue and call <see cref="BudgetedByteCounter.Clear"/>.
+    /// Null if the queue cannot be evicted.
     /// </param>
-    public ByteCounter CountQueue(Action? evict) => new(ReserveQueued(evict), step: 2 * 1024);
+    public BudgetedByteCounter CountQueue(Action? evict) => new(ReserveQueued(evict), step: 2 * 1024);
 
     /// <summary>Begins to count some memory of this caller. The reservation is empty at first.</summary>
     /// <param name="evict">

@@ -4,7 +4,7 @@ namespace Quorate.Fairness;
 /// The memory that one call holds until its work ends: its state and its requests. A running call can no longer be
 /// refused, so this memory is not evicted by itself. Small amounts are counted without a lock. It is thread-safe.
 /// </summary>
-internal class CallMemory(ConnectionCharges charges)
+internal class CallMemory(ConnectionCallMemory charges)
 {
     /// <summary>A call that expects to need at most this many bytes never waits.</summary>
     public const int SmallSize = 2048;

@@ -19,7 +19,7 @@ internal sealed class Caller(string user, EndPoint? remote)
         : remote as IPEndPoint;
 
     /// <summary>The memory count of the caller's connection; null if the connection did not come from a listener.</summary>
-    public ClientFootprint? Footprint { get; init; }
+    public ConnectionHeapBytes? Footprint { get; init; }
 
     /// <summary>The IP address; empty for a Unix socket.</summary>
     public string Host => field ??= EndPoint?.Address.ToString() ?? "";

@@ -19,7 +19,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     private static long t_turnEnd;
 
     private readonly Lock _gate = new();
-    private readonly ThreadGroup? _threads = maxThreads > 0 ? new("call", maxThreads, kept: 2) : null;
+    private readonly DedicatedThreadPool? _threads = maxThreads > 0 ? new("call", maxThreads, kept: 2) : null;
     private readonly PriorityQueue<WaitingJobs, long> _accounts = new();
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
@@ -84,7 +84,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
         _threads?.Post(_runTurn ??= () => RunTurn());
     }
 
-    /// <inheritdoc cref="ThreadGroup.Prepare"/>
+    /// <inheritdoc cref="DedicatedThreadPool.Prepare"/>
     public void Prepare() => _threads?.Prepare();
 
     /// <summary>Runs the next turn on this thread. Returns false if no job waits.</summary>

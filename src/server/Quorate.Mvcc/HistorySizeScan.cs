@@ -49,7 +49,7 @@ internal sealed class HistorySizeScan
     public SpaceTally? Tally { get; init; }
 
     /// <summary>A cache of value lengths. Rows that are in it need not be read from the database.</summary>
-    public ValueLengths? Lengths { get; init; }
+    public ValueLengthCache? Lengths { get; init; }
 
     /// <summary>
     /// Whether the store was compacted between the creation of the scan and the end of its last step. The sum may then lack rows

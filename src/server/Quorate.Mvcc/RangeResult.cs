@@ -23,7 +23,7 @@ public sealed unsafe partial class RangeResult : IDisposable
     internal RangeResult(LazyResponse planned)
     {
         var message = (RangeResponse)planned.Message;
-        RowSet rows = planned.RowsOf(message)!;
+        ResponseRows rows = planned.RowsOf(message)!;
         (Revision, Count, More, KeysOnly) = (message.Header.Revision, message.Count, message.More, rows.KeysOnly);
         using Lock.Scope step = planned.Read.Enter();
         for (RowCursor cursor = rows.Start; cursor.HasRow; cursor.MoveNext())

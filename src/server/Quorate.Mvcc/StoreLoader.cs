@@ -26,7 +26,7 @@ internal static class StoreLoader
     public static StoreState Load(Backend backend, long compacted, HeapPlan heap, Action<ReadOnlySpan<byte>, long> setLease,
         Action? makeRoom)
     {
-        using StoredIndex? stored = backend.DetachStoredIndex();
+        using StoredIndexReader? stored = backend.DetachStoredIndex();
         using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
         long last = stored?.Revision ?? 1, room = Math.Min(heap.DataLimit - heap.DataBytes, heap.ClientRoom);
         BackendView view = backend.AcquireView();

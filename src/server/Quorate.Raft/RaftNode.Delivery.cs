@@ -81,6 +81,6 @@ public sealed partial class RaftNode
 
         progress.Idle = progress.Idle is { } idle && idle.LogEnd == end
             ? idle with { Last = _ticks }
-            : new IdlePeriod(end, _ticks, _ticks);
+            : new FollowerIdlePeriod(end, _ticks, _ticks);
     }
 }

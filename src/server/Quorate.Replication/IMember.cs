@@ -106,7 +106,7 @@ public interface IMember
     internal Task<Protocol.Verdicts.DrainResponse> DrainAsync(Protocol.Verdicts.DrainRequest request) =>
         throw new NotSupportedException();
 
-    /// <inheritdoc cref="AutomaticChanges.Recorded"/>
+    /// <inheritdoc cref="AutomaticChangeLog.Recorded"/>
     internal void ObserveChanges(Action<string, string> observer)
     {
     }

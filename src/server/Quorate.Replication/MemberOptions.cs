@@ -223,7 +223,7 @@ public sealed partial record MemberOptions
     public IFileSystem Files { get; init; } = LocalFileSystem.Instance;
 
     /// <summary>Tracks the free and the reserved disk space. It is null except in the options of a started member.</summary>
-    internal DiskSpace? Disk => (Files as ReservingFileSystem)?.Space;
+    internal DiskSpaceReserve? Disk => (Files as ReservingFileSystem)?.Space;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -306,7 +306,7 @@ public sealed partial record MemberOptions
     /// </summary>
     public Func<TimeSpan>? LogStepDuration { get; init; }
 
-    internal MemberRecord Record => new(Files, DataDirectory);
+    internal MemberMarkerFiles Record => new(Files, DataDirectory);
 
     internal NumberFile NumberFileOf(string name) => new(Files, $"{DataDirectory}/member/{name}",
         error => Log?.Invoke(LogLevel.Warn, "failed to access a file", [("error", error.Message)]));

@@ -30,7 +30,7 @@ internal static class ConsoleErrors
         };
         string message = known.Advice is null ? known.Message : $"{known.Message} ({known.Advice})";
         var fields = new JsonObject { ["code"] = (int)known.Code, ["message"] = message };
-        if (error is UnsentException)
+        if (error is NotRelayedException)
         {
             fields["unsent"] = true;
         }

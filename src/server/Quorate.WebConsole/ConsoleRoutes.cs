@@ -28,14 +28,14 @@ internal static class ConsoleRoutes
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
-        ["sizes"] = new(SizesRoute.MeasureAsync, new RouteQueue(MaxReports)),
-        ["relay"] = new(RelayRoute.CallAsync),
+        ["sizes"] = new(PrefixSizeRoute.MeasureAsync, new RouteQueue(MaxReports)),
+        ["relay"] = new(MemberRelayRoute.CallAsync),
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
-        ["top"] = new(CallRoutes.TopAsync, new RouteQueue(MaxReports)),
-        ["calls"] = new(CallRoutes.ListAsync, new RouteQueue(MaxReports)),
+        ["top"] = new(CallReportRoutes.TopAsync, new RouteQueue(MaxReports)),
+        ["calls"] = new(CallReportRoutes.ListAsync, new RouteQueue(MaxReports)),
         ["export"] = new(ExportRoute.ExportAsync, new RouteQueue(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_undo),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_undo, Writes: true),

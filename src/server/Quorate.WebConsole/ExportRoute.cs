@@ -14,7 +14,7 @@ internal static class ExportRoute
 
     public static async Task<JsonObject> ExportAsync(ConsoleCall call)
     {
-        var live = new LivePrefix(call.Client, ByteString.FromBase64(call.Text("prefix")));
+        var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
         long revision = (await live.ReadHeadAsync(call.Cancellation)).Revision;
         var text = new StringBuilder();
         await using var output = new StringWriter(text);

@@ -12,7 +12,7 @@ internal static class MemberRoutes
 {
     public static async Task<JsonObject> ListAsync(ConsoleCall call)
     {
-        ClusterObservation look = await EndpointAudit.LookAsync(call.Client.Connection, call.Cancellation);
+        ClusterObservation look = await EndpointClusterCheck.LookAsync(call.Client.Connection, call.Cancellation);
         var statusMethod = JsonMethod.Find("/v3/maintenance/status", isReadOnly: true);
         return VerdictJson.Of(look.Verdict, member => new JsonObject
         {
@@ -47,7 +47,7 @@ internal static class MemberRoutes
     /// <summary>Adds a member, and returns a command line for it that Go etcd accepts too.</summary>
     public static async Task<JsonObject> AddAsync(ConsoleCall call)
     {
-        PlannedMember newcomer = ReadNewcomer(call, Sort((await ReadMembersAsync(call)).Members));
+        MemberStartCommand newcomer = ReadNewcomer(call, Sort((await ReadMembersAsync(call)).Members));
         if (newcomer.PeerUrl.Length == 0)
         {
             throw new ArgumentException("Without --join, the cluster needs the peer URL first.");
@@ -71,7 +71,7 @@ internal static class MemberRoutes
             throw EtcdErrors.PermissionDenied;
         }
 
-        var newcomer = PlannedMember.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), Sort(list.Members));
+        var newcomer = MemberStartCommand.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), Sort(list.Members));
         var replacement = new MemberReplacement($"{id:x}")
         {
             NewName = newcomer.Name,
@@ -87,9 +87,9 @@ internal static class MemberRoutes
     private static MemberInfo[] Sort(IEnumerable<Member> members) =>
         [.. members.Select(MemberInfo.Of).OrderBy(member => member.Name, StringComparer.Ordinal)];
 
-    private static PlannedMember ReadNewcomer(ConsoleCall call, MemberInfo[] members)
+    private static MemberStartCommand ReadNewcomer(ConsoleCall call, MemberInfo[] members)
     {
-        var newcomer = PlannedMember.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), members);
+        var newcomer = MemberStartCommand.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), members);
         MemberInfo? owner = Array.Find(members,
             member => member.Name == newcomer.Name || (member.IsStarted && member.PeerUrls.Contains(newcomer.PeerUrl)));
         string taken = owner?.Name == newcomer.Name ? "name" : "peer URL";
@@ -104,7 +104,7 @@ internal static class MemberRoutes
         _ => $"The cluster would lose its quorum: too few of the {verdict.Voters - 1} other voters are known to be up.",
     };
 
-    private sealed class Steps(ConsoleCall call, PlannedMember newcomer) : IProgress<MemberChangeProgress>
+    private sealed class Steps(ConsoleCall call, MemberStartCommand newcomer) : IProgress<MemberChangeProgress>
     {
         public void Report(MemberChangeProgress value) => call.Report(new JsonObject
         {

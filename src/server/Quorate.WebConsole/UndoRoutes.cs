@@ -17,7 +17,7 @@ internal static class UndoRoutes
     /// <summary>Sends the steps as progress, and returns the reasons why the page must not write them.</summary>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
-        var live = new LivePrefix(call.Client, ByteString.FromBase64(call.Text("prefix")));
+        var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
         long head = (await live.ReadHeadAsync(call.Cancellation)).Revision;
         if (!long.TryParse(call.Text("revision"), out long revision) || !long.TryParse(call.Text("until"), out long until)
             || revision < 1 || (until == 0 ? head : until) < revision || until > head)
@@ -46,7 +46,7 @@ internal static class UndoRoutes
     public static async Task<JsonObject> WriteAsync(ConsoleCall call)
     {
         UndoStep[] steps = UndoJson.ReadSteps(call.Body);
-        var live = new LivePrefix(call.Client, ByteString.FromBase64(call.Text("prefix")));
+        var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
         long before = (await live.ReadHeadAsync(call.Cancellation)).Revision;
         List<UndoStep> done = [];
         var writer = new UndoWriter(live, newLeaseTtl: null, done.Add);
@@ -57,7 +57,7 @@ internal static class UndoRoutes
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
         {
-            throw new EtcdException(error.Code, $"{error.Message}. {UndoCapacity.CompactionWarning}.");
+            throw new EtcdException(error.Code, $"{error.Message}. {UndoCapacityCheck.CompactionWarning}.");
         }
         finally
         {
@@ -73,7 +73,7 @@ internal static class UndoRoutes
 
     private static async Task<IReadOnlyList<string>> SendPlanAsync(ConsoleCall call, IAsyncEnumerable<UndoStep> steps)
     {
-        UndoCapacity capacity = await UndoCapacity.ReadAsync(call.Client, call.Cancellation);
+        UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(call.Client, call.Cancellation);
         bool hasKubernetesObjects = false;
         List<UndoStep> line = [];
         long bytes = 0;
@@ -100,7 +100,7 @@ internal static class UndoRoutes
         }
 
         IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(call.Cancellation);
-        return obstacles.Count == 0 ? [] : [.. obstacles, $"{UndoCapacity.CompactionWarning}."];
+        return obstacles.Count == 0 ? [] : [.. obstacles, $"{UndoCapacityCheck.CompactionWarning}."];
 
         async Task SendLineAsync()
         {

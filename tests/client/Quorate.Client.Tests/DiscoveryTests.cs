@@ -18,7 +18,7 @@ public sealed class DiscoveryTests
             ["_etcd-client-ssl._tcp.example.org"] = [(1, 5, 2379, "s1.example.org")],
             ["_etcd-client._tcp.example.org"] = [(20, 0, 2381, "p2.example.org"), (10, 7, 2380, "p1.example.org")],
         });
-        IReadOnlyList<ServiceTarget> found = await SrvDiscovery.FindClientsAsync("example.org", "", default, server.Lookup);
+        IReadOnlyList<SrvMemberAddress> found = await SrvDiscovery.FindClientsAsync("example.org", "", default, server.Lookup);
         Assert.Equal(["https://s1.example.org:2379", "http://p1.example.org:2380", "http://p2.example.org:2381"],
             found.Select(target => target.Url));
         Assert.Equal((10, 7), (found[1].Priority, found[1].Weight));

@@ -103,5 +103,5 @@ public sealed class ConnectionFlagsTests
     }
 
     private static Task<EtcdClientOptions> ReadAsync(string line, params (string Name, string Value)[] variables) =>
-        SourceFlags.ReadAsync(Parse(line), name => Array.Find(variables, variable => variable.Name == name).Value);
+        ConnectionFlagReader.ReadAsync(Parse(line), name => Array.Find(variables, variable => variable.Name == name).Value);
 }

@@ -18,6 +18,7 @@ public sealed class NewcomerTests
         Assert.Equal($"etcd --name new --initial-advertise-peer-urls {peer} --listen-peer-urls {listenPeer} "
             + $"--advertise-client-urls {advertised} --listen-client-urls {listenClient} "
             + $"--initial-cluster one=http://localhost:2380,new={peer} --initial-cluster-state existing",
-            string.Join(' ', PlannedMember.Of("new", peer, client, [one]).StartCommand(new MemberAddition(added, [one, added]))));
+            string.Join(' ', MemberStartCommand.Of("new", peer, client, [one])
+                .StartCommand(new MemberAddition(added, [one, added]))));
     }
 }

@@ -62,7 +62,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         using var error = new StringWriter();
         FlagSet flags = ExportCommand.Flags(CtlFlags.Define());
         flags.Set("out", toFile ? Path.Combine(_folder, "f") : "-");
-        await ExportCommand.RunAsync(new PrefixContext("etcdctl", flags, ["/s/"],
+        await ExportCommand.RunAsync(new PrefixCommandContext("etcdctl", flags, ["/s/"],
             new CommandStreams(TextWriter.Null, error, null) { MergesStreams = merges }, () => Task.FromResult(Connect())));
         Assert.Equal(summary, error.ToString().TrimEnd());
     }
@@ -156,7 +156,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         string path = Path.Combine(_folder, "f");
         await File.WriteAllTextAsync(path, FileOf("1", "2"));
         using var keyboard = new Keyboard(() => PutAsync("/p/a=theirs"));
-        var context = new PrefixContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
+        var context = new PrefixCommandContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
             new CommandStreams(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
         CommandException error = await Assert.ThrowsAsync<CommandException>(() => ImportCommand.RunAsync(context));
         Assert.StartsWith("1 key of the plan had to be skipped", error.Message);

@@ -36,7 +36,7 @@ public sealed class SecretCommandTests : IDisposable
     public async Task A_profile_gets_the_given_names_that_lead_to_members(string given, string expected)
     {
         IPAddress a = IPAddress.Parse("10.0.0.1"), b = IPAddress.Parse("10.0.0.2");
-        var names = new NamedEndpoints
+        var names = new HostNameSubstitution
         {
             Resolve = name => Task.FromResult<IPAddress[]>(name switch
             {

@@ -28,11 +28,12 @@ public sealed class DirectoryCheckTests : IDisposable
     [Fact]
     public void Etcdutl_check_reports_a_missing_snap_file_as_a_problem_for_etcd_3_6_but_not_for_3_7()
     {
-        DirectoryReport report = DirectoryReader.Read(_path, "", TimeSpan.Zero);
+        DirectoryReport report = DataDirectoryReader.Read(_path, "", TimeSpan.Zero);
 
         Assert.Equal([1UL, 2UL], report.Voters);
-        Assert.Empty(VersionCheck.FindObstacles(report, new Version(3, 6), new Version(3, 7)));
-        Assert.Contains(SnapshotFile, Assert.Single(VersionCheck.FindObstacles(report, new Version(3, 6), new Version(3, 6))));
+        Assert.Empty(TargetVersionCheck.FindObstacles(report, new Version(3, 6), new Version(3, 7)));
+        Assert.Contains(SnapshotFile,
+            Assert.Single(TargetVersionCheck.FindObstacles(report, new Version(3, 6), new Version(3, 6))));
     }
 
     [Fact]
@@ -44,7 +45,7 @@ public sealed class DirectoryCheckTests : IDisposable
             backend.Commit();
         }
 
-        BackupException error = Assert.Throws<BackupException>(() => DirectoryReader.Read(_path, "", TimeSpan.Zero));
+        BackupException error = Assert.Throws<BackupException>(() => DataDirectoryReader.Read(_path, "", TimeSpan.Zero));
 
         Assert.Contains(SnapshotFile, error.Message);
         Assert.Contains("Quorate does not start there", error.Message);

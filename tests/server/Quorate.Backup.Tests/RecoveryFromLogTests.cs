@@ -62,7 +62,7 @@ public sealed class RecoveryFromLogTests : IDisposable
             File.WriteAllBytes(path, damage == "zeroed" ? content : []);
         }
 
-        return DirectoryReader.Read($"{_folder}/{name}", "", TimeSpan.Zero, salvages: true);
+        return DataDirectoryReader.Read($"{_folder}/{name}", "", TimeSpan.Zero, salvages: true);
     }
 
     private async Task WriteAsync(string name, int keysBefore)

@@ -62,7 +62,7 @@ public sealed class AdmissionQueueTests
     public void Whatever_ends_or_is_cancelled_one_call_keeps_running_and_nothing_leaks()
     {
         var random = new Random(1);
-        ConnectionCharges[] clients = [Connect(), Connect(), Connect(), Connect()];
+        ConnectionCallMemory[] clients = [Connect(), Connect(), Connect(), Connect()];
         List<AdmissionTicket> open = [];
         for (int step = 0; step < 5000 || open.Count > 0; step++)
         {
@@ -87,5 +87,5 @@ public sealed class AdmissionQueueTests
 
     private AdmissionTicket[] Take(params long[] sizes) => [.. sizes.Select(Connect().TakeTicket)];
 
-    private ConnectionCharges Connect() => _accounts.Of("a").StartCharges();
+    private ConnectionCallMemory Connect() => _accounts.Of("a").StartCharges();
 }

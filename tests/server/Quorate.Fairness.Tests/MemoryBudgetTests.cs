@@ -84,7 +84,7 @@ public sealed class MemoryBudgetTests
     public void A_queue_is_counted_in_steps_and_up_to_a_quarter_of_the_budget()
     {
         var budget = new MemoryBudget(1 << 20, _time);
-        var queue = new ByteCounter(new Reservation(new PoolUsage(budget, budget.Queues), evict: null), step: 1000);
+        var queue = new BudgetedByteCounter(new Reservation(new PoolUsage(budget, budget.Queues), evict: null), step: 1000);
         Assert.Equal((true, 0), (queue.TryGrowTo(2000), budget.Used));
         Assert.Equal((true, 4000), (queue.TryGrowTo(5000), budget.Used));
         Assert.Equal((true, (1 << 18) - 1000), (queue.TryGrowTo(1 << 30), budget.Used));

@@ -46,28 +46,28 @@ internal sealed class Calls : CallObserver
 
     public Calls() => _dispatcher = new GrpcDispatcher(new ObservedGrpcMethod[]
     {
-        new MessageMethod<PutRequest, DeleteRangeResponse>(Put, PutRequest.Parser.ParseFrom, (request, _) =>
+        new ProtobufUnaryMethod<PutRequest, DeleteRangeResponse>(Put, PutRequest.Parser.ParseFrom, (request, _) =>
             Task.FromResult(new DeleteRangeResponse { Deleted = request.Value.Length }), this),
-        new MessageMethod<RangeRequest, PutRequest>(Get, RangeRequest.Parser.ParseFrom, (request, _) =>
+        new ProtobufUnaryMethod<RangeRequest, PutRequest>(Get, RangeRequest.Parser.ParseFrom, (request, _) =>
             Task.FromResult(Answer(request)), this),
-        new MessageMethod<RangeRequest, PutRequest>(Write, RangeRequest.Parser.ParseFrom, (request, call) =>
+        new ProtobufUnaryMethod<RangeRequest, PutRequest>(Write, RangeRequest.Parser.ParseFrom, (request, call) =>
         {
             ((GrpcCall)call).HasWritten = true;
             return Task.FromResult(Answer(request));
         }, this),
-        new MessageMethod<RangeRequest, PutRequest>(Hang, RangeRequest.Parser.ParseFrom, async (_, call) =>
+        new ProtobufUnaryMethod<RangeRequest, PutRequest>(Hang, RangeRequest.Parser.ParseFrom, async (_, call) =>
         {
             await Task.Delay(Timeout.Infinite, call.CancellationToken);
             return new PutRequest();
         }, this),
         new StreamMethod<PutRequest, PutRequest>(Deaf, PutRequest.Parser.ParseFrom,
             (_, _, call) => Task.Delay(Timeout.Infinite, call.CancellationToken), _ => 0, (_, _) => { }, this),
-        new MessageMethod<RangeRequest, DeleteRangeResponse>(Wait, RangeRequest.Parser.ParseFrom, async (_, _) =>
+        new ProtobufUnaryMethod<RangeRequest, DeleteRangeResponse>(Wait, RangeRequest.Parser.ParseFrom, async (_, _) =>
         {
             await WaitAsync();
             return new DeleteRangeResponse();
         }, this),
-        new MessageMethod<PutRequest, PutRequest>(Fail, PutRequest.Parser.ParseFrom, (_, _) => throw new RpcException(
+        new ProtobufUnaryMethod<PutRequest, PutRequest>(Fail, PutRequest.Parser.ParseFrom, (_, _) => throw new RpcException(
             new Status(StatusCode.Unknown, "no"), new Grpc.Core.Metadata { { "why-bin", [0xff, 0] }, { "who", "m3" } }), this),
         new StreamMethod<PutRequest, DeleteRangeResponse>(Echo, PutRequest.Parser.ParseFrom, async (requests, responses, call) =>
         {

@@ -35,7 +35,7 @@ public sealed class ConnectionShedderTests
         _room = -5;
         Assert.Equal(("a", "a"), (Shed(), Shed()));
 
-        _clients[0].Features.Get<ClientFootprint>()!.Add(-30 << 20);
+        _clients[0].Features.Get<ConnectionHeapBytes>()!.Add(-30 << 20);
 
         Assert.Equal("ab", Shed());
     }

@@ -87,7 +87,7 @@ public sealed class RequestPipelineTests
     [InlineData(0, 0)]
     public async Task A_late_renewal_reports_the_rest_of_its_TTL_or_is_repeated(long ttl, long expected)
     {
-        var update = LateRenewals.Updater(_ => Task.FromResult(new LeaseKeepAliveResponse { TTL = 99 }));
+        var update = LeaseTtlCorrection.Updater(_ => Task.FromResult(new LeaseKeepAliveResponse { TTL = 99 }));
 
         Assert.Equal(expected, (await update(new LeaseKeepAliveResponse { TTL = ttl }, 4)).TTL);
     }

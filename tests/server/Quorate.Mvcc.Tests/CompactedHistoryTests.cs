@@ -72,7 +72,7 @@ public sealed class CompactedHistoryTests : IDisposable
         _store.Backend.Commit();
         Enumerable.Repeat(StateReclaimer.Interval, checks).ToList().ForEach(_time.Advance);
 
-        using var pairs = new PreviousPairs(_store.Keyspace, output.Revision, output.IsLive);
+        using var pairs = new PreviousValueReader(_store.Keyspace, output.Revision, output.IsLive);
         Assert.Equal(expected, Protocol.KeyValues.KeyValue.Parser.ParseFrom(pairs.Of(output.Events[0])).Value.ToStringUtf8());
     }
 

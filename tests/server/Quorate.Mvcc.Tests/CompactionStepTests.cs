@@ -81,7 +81,7 @@ public sealed class CompactionStepTests
 
         store.Compact(4);
 
-        // Reloading rebuilds the key index in its compact form (PackedRun), so that the test covers that form too.
+        // Reloading rebuilds the key index in its compact form (PackedKeyRun), so that the test covers that form too.
         store.Keyspace.Reload();
         KeyHash expected = store.Keyspace.HashKv(0);
         int steps = 0;
@@ -108,7 +108,7 @@ public sealed class CompactionStepTests
         long first = store.Put("key", "first").Header.Revision;
         store.Put("key", "second");
         store.Keyspace.Reload();
-        using var previous = new Watching.PreviousPairs(store.Keyspace, first + 1);
+        using var previous = new Watching.PreviousValueReader(store.Keyspace, first + 1);
         store.Compact(store.Keyspace.Revision);
         store.Backend.Commit();
         using Lock.Scope step = previous.Enter();

@@ -134,17 +134,17 @@ public sealed class KeyIndexTests
     [Fact]
     public void Searching_the_key_index_works_with_more_than_2_GiB_of_keys()
     {
-        static PackedRun RunOf(byte letter)
+        static PackedKeyRun RunOf(byte letter)
         {
             var builder = new PackedRunBuilder(1);
             builder.Add(Enumerable.Repeat(letter, 1 << 20).ToArray(), [new Revision(letter, 0, false)], letter, 1);
             return builder.Build()[0];
         }
 
-        // The key index consists of blocks of sorted keys (PackedRun). Each block here has one key of 1 MiB. Adding the same
+        // The key index consists of blocks of sorted keys (PackedKeyRun). Each block here has one key of 1 MiB. Adding the same
         // block 2,100 times makes the keys exceed 2 GiB in total without using that much memory.
-        PackedRun last = RunOf(2);
-        var keys = new PackedKeys([.. Enumerable.Repeat(RunOf(1), 2100), last]);
+        PackedKeyRun last = RunOf(2);
+        var keys = new PackedRunList([.. Enumerable.Repeat(RunOf(1), 2100), last]);
         Assert.Equal(2100, keys.CountBelow(last.Keys[0]));
     }
 

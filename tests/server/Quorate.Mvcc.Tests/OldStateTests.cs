@@ -56,10 +56,10 @@ public sealed class OldStateTests : IDisposable
         States.PageLimit = () => OneState / 4;
         var pause = new TaskCompletionSource();
         Task hash = _store.Keyspace.HashAsync(0, () => new ValueTask(pause.Task));
-        using HeldDatabase snapshot = Hold("snapshot");
+        using ReadTransactionHold snapshot = Hold("snapshot");
         using LazyResponse response = DeleteAll();
         var change = new WatchEvent(new Change([.. "k0000"u8], null, 0), _store.Keyspace.Revision);
-        using var previous = new PreviousPairs(_store.Keyspace, change.Revision);
+        using var previous = new PreviousValueReader(_store.Keyspace, change.Revision);
         ReplaceAll('b');
         Assert.InRange(previous.Of(change).Length, Length, Length + 100);
         Pass(seconds: 1);
@@ -83,9 +83,9 @@ public sealed class OldStateTests : IDisposable
     [InlineData(true, false, "newer")]
     public void Stalled_holders_are_ended_first_and_those_for_members_last(bool isOlderForPeer, bool newerStalls, string expected)
     {
-        using HeldDatabase older = Hold("older", isOlderForPeer);
+        using ReadTransactionHold older = Hold("older", isOlderForPeer);
         ReplaceAll('b');
-        using HeldDatabase newer = Hold("newer");
+        using ReadTransactionHold newer = Hold("newer");
         for (int second = 0; newerStalls && second < 5; second++)
         {
             Pass(seconds: 1);
@@ -101,7 +101,7 @@ public sealed class OldStateTests : IDisposable
     [Fact]
     public void A_stalled_holder_may_keep_half_as_much_as_one_that_makes_progress()
     {
-        using HeldDatabase snapshot = Hold("snapshot");
+        using ReadTransactionHold snapshot = Hold("snapshot");
         ReplaceAll('b');
         Pass(seconds: 2);
         Assert.Empty(_ended);
@@ -113,7 +113,7 @@ public sealed class OldStateTests : IDisposable
     [Fact]
     public void An_abandoned_holder_stays_only_while_it_costs_little()
     {
-        using HeldDatabase snapshot = Hold("snapshot");
+        using ReadTransactionHold snapshot = Hold("snapshot");
         _store.Put("other", "x");
         _store.Backend.Commit();
         Pass(seconds: 60);
@@ -128,10 +128,10 @@ public sealed class OldStateTests : IDisposable
     public void Stalled_watchers_lose_their_old_key_indexes_when_these_take_too_much_memory()
     {
         (States.PageLimit, States.MemoryLimit) = (() => long.MaxValue, () => Keys * 400);
-        var watchers = new List<(PreviousPairs Pairs, WeakReference Index)>();
+        var watchers = new List<(PreviousValueReader Pairs, WeakReference Index)>();
         for (int round = 0; round < 4; round++)
         {
-            watchers.Add((new PreviousPairs(_store.Keyspace, _store.Keyspace.Revision), CurrentIndex()));
+            watchers.Add((new PreviousValueReader(_store.Keyspace, _store.Keyspace.Revision), CurrentIndex()));
 
             // A hold also keeps the batch that was open when it began. Keep that small.
             _store.Put("other", "x");
@@ -183,7 +183,7 @@ public sealed class OldStateTests : IDisposable
         return new WeakReference(reading.Root);
     }
 
-    private HeldDatabase Hold(string holder, bool isForPeer = false) =>
+    private ReadTransactionHold Hold(string holder, bool isForPeer = false) =>
         States.Hold(_store.Backend.BeginCopy(), holder, isForPeer);
 
     private LazyResponse DeleteAll()

@@ -18,7 +18,7 @@ public sealed class WatchFleetTests : IDisposable
     public void A_lone_scan_keeps_nothing_and_after_the_second_each_reads_only_its_own_rows()
     {
         Fill(10_000);
-        var cache = new SegmentCache(() => long.MaxValue);
+        var cache = new SegmentIndexCache(() => long.MaxValue);
         Assert.Equal((10_000, 0), (RowsVisited(cache, "00001", 2), cache.Bytes));
         Assert.Equal(5000, RowsVisited(cache, "00002", 5002));
         Assert.Equal(5001, RowsVisited(cache, "07000", 2));
@@ -29,7 +29,7 @@ public sealed class WatchFleetTests : IDisposable
     public void A_full_cache_takes_no_more_segments()
     {
         Fill(1000);
-        var cache = new SegmentCache(() => 1);
+        var cache = new SegmentIndexCache(() => 1);
         Assert.Equal([1000, 500, 500, 500], ((int[])[2, 502, 2, 2]).Select(from => RowsVisited(cache, "x", from)));
     }
 
@@ -147,7 +147,7 @@ public sealed class WatchFleetTests : IDisposable
         }
     }
 
-    private int RowsVisited(SegmentCache cache, string key, long from)
+    private int RowsVisited(SegmentIndexCache cache, string key, long from)
     {
         int rows = 0;
         ReaderView reading = _store.Keyspace.BeginRead();

@@ -40,7 +40,7 @@ public sealed class RefusedResumeTests
         await using var client = new EtcdClient(member.Endpoint);
         using var ending = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         var call = new OneWatchCall();
-        using var stream = new ClientStream(client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
+        using var stream = new ClientWatchStream(client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
         Task running = stream.RunAsync(call, call, ending.Token);
         Assert.True(await call.Responses.Reader.ReadAsync(ending.Token) is { WatchId: WatchId, Created: true, Canceled: false });
 

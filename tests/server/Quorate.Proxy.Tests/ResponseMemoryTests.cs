@@ -28,7 +28,7 @@ public sealed class ResponseMemoryTests
         await using var stream = new BudgetedResponseStream(new MemoryStream(body), memory);
         var copy = new MemoryStream();
         await stream.CopyToAsync(copy, size, Cancellation);
-        Assert.Equal([.. Message(0), .. LargeMessages.Placeholder.Span, .. Message(3), 0, 0], copy.ToArray());
+        Assert.Equal([.. Message(0), .. LargeMessageParser.Placeholder.Span, .. Message(3), 0, 0], copy.ToArray());
         Assert.Equal(Message(20_000)[5..], memory.TakeReceived());
     }
 

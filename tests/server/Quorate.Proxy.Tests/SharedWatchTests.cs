@@ -35,7 +35,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private CatchUpSlots _slots = null!;
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
-    private ClientStream _stream = null!;
+    private ClientWatchStream _stream = null!;
     private Task _running = null!;
 
     public async ValueTask InitializeAsync()
@@ -44,7 +44,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
         _client = new EtcdClient(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
         var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
-        _stream = new ClientStream(_client, shared, [], "", _account);
+        _stream = new ClientWatchStream(_client, shared, [], "", _account);
         _running = _stream.RunAsync(_call, _call, _ending.Token);
     }
 
@@ -248,7 +248,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     {
         await JoinAsync(id: 1);
         MemberStream named = await JoinAsync(id: 2, key: "named");
-        Send(ProgressScope.RequestFor([2, 2, 99]));
+        Send(ProgressWatchIds.RequestFor([2, 2, 99]));
         Assert.True(await named.Requests.MoveNext(_ending.Token));
 
         await named.Responses.WriteAsync(Progress(3));

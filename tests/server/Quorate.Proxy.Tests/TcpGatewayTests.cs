@@ -24,7 +24,7 @@ public sealed class TcpGatewayTests
         entry.Listen();
         using var member = new TcpListener(IPAddress.Loopback, 0);
         member.Start();
-        var target = new ServiceTarget("127.0.0.1", ((IPEndPoint)member.LocalEndpoint).Port, 0, 0, IsSecure: false);
+        var target = new SrvMemberAddress("127.0.0.1", ((IPEndPoint)member.LocalEndpoint).Port, 0, 0, IsSecure: false);
         Task running = new TcpGateway(entry, [target], TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
             .RunAsync(ending.Token);
         using var client = new TcpClient();

@@ -25,7 +25,7 @@ public sealed class WatchOrderTests
         using var ending = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         WatchRequest last = cancels ? new() { CancelRequest = new() { WatchId = Count } } : Create(1);
         var call = new Call([.. Enumerable.Range(1, Count).Select(Create), last]);
-        using var stream = new ClientStream(client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
+        using var stream = new ClientWatchStream(client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
         Task running = stream.RunAsync(call, call, ending.Token);
 
         foreach (int id in Enumerable.Range(1, Count))

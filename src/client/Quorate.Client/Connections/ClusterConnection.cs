@@ -50,7 +50,7 @@ internal class ClusterConnection : IAsyncDisposable
     public ClusterConnection(EtcdClientOptions options)
     {
         Options = options = EffectiveOptions.Of(options);
-        Log = new ClientLog(new GuardedLogger(options.LoggerFactory.CreateLogger(ClientTelemetry.Name)));
+        Log = new ClientLog(new NonThrowingLogger(options.LoggerFactory.CreateLogger(ClientTelemetry.Name)));
         Endpoints = new EndpointPool(options, Log);
         _token = options.Token;
         if (options.MemberRefresh is { } interval)
@@ -322,7 +322,8 @@ internal class ClusterConnection : IAsyncDisposable
                     // A member without a leader would keep the call waiting, although another member could serve it. If no member
                     // has a leader, the call is sent without asking for one: an election may end in time.
                     bool hasChoice = search is not { IsCompleted: true } || endpoint.State == EndpointState.Ready;
-                    AttemptInvoker? asking = Endpoints.Count > 1 && hasChoice ? new AttemptInvoker(connection.Calls) : null;
+                    RequireLeaderInvoker? asking = Endpoints.Count > 1 && hasChoice ? new RequireLeaderInvoker(connection.Calls)
+                        : null;
                     AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? connection.Calls),
                         ToOptions(token, deadline.ToUtc(), cancellation), request);
                     asksForLeader = asking is { NeedsLeader: true };
@@ -372,7 +373,7 @@ internal class ClusterConnection : IAsyncDisposable
                 cancellation.ThrowIfCancellationRequested();
                 if (endpoint is null && ClientTelemetry.IsObserved)
                 {
-                    await UnsentCall.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
+                    await UnsentCallRecorder.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
                 }
 
                 throw deadline.HasPassed

@@ -30,7 +30,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     {
         if (name == s_domain)
         {
-            IReadOnlyList<ServiceTarget> targets = await SrvDiscovery
+            IReadOnlyList<SrvMemberAddress> targets = await SrvDiscovery
                 .FindClientsAsync(options.DiscoveryDomain!, options.DiscoveryService, cancellation, lookup).ConfigureAwait(false);
             return [.. targets.Select(target => Parse(target.Url, target.Priority))];
         }

@@ -29,7 +29,7 @@ internal sealed class MemberConnection
     private readonly EndpointAddress _address;
     private readonly EtcdClientOptions _options;
     private readonly Action<MemberConnection> _lost;
-    private readonly EndpointSecurity _security;
+    private readonly EndpointTls _security;
     private readonly CallInvoker _bareCalls;
     private readonly CallInvoker _calls;
     private readonly CallInvoker _observedCalls;
@@ -49,7 +49,7 @@ internal sealed class MemberConnection
         CancellationToken disposed)
     {
         (_address, _options, _lost) = (address, options, lost);
-        _security = new EndpointSecurity(options.Tls);
+        _security = new EndpointTls(options.Tls);
         GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
         _bareCalls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
         _calls = options.MaxSendBytes is { } limit ? _bareCalls.Intercept(new SendLimitInterceptor(limit)) : _bareCalls;
@@ -206,7 +206,7 @@ internal sealed class MemberConnection
 
         return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
         {
-            HttpHandler = new DuplexRetryGuard(new ResponseActivity(_options.WrapHandler?.Invoke(handler) ?? handler)),
+            HttpHandler = new DuplexRetryGuard(new ResponseByteMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
             DisposeHttpClient = true,
             MaxReceiveMessageSize = _options.MaxReceiveBytes,
             MaxSendMessageSize = _options.MaxSendBytes,

@@ -21,10 +21,10 @@ internal static class SrvDiscovery
     /// <param name="lookup">The DNS client; null for one that uses the system's name servers.</param>
     /// <param name="names">The settings for short names; null for those of this machine.</param>
     /// <exception cref="SocketException">Neither service has records. The message gives the reason for both.</exception>
-    public static async Task<IReadOnlyList<ServiceTarget>> FindClientsAsync(string domain, string service,
+    public static async Task<IReadOnlyList<SrvMemberAddress>> FindClientsAsync(string domain, string service,
         CancellationToken cancellation, ILookupClient? lookup = null, ResolverSettings? names = null)
     {
-        var found = new List<ServiceTarget>();
+        var found = new List<SrvMemberAddress>();
         var errors = new List<string>();
         foreach ((string name, bool isSecure) in s_services)
         {
@@ -35,7 +35,7 @@ internal static class SrvDiscovery
                 IReadOnlyList<SrvTarget> targets =
                     await SrvLookup.QueryAsync(fullNames, lookup, cancellation).ConfigureAwait(false);
                 found.AddRange(
-                    targets.Select(each => new ServiceTarget(each.Host, each.Port, each.Priority, each.Weight, isSecure)));
+                    targets.Select(each => new SrvMemberAddress(each.Host, each.Port, each.Priority, each.Weight, isSecure)));
                 if (targets.Count == 0)
                 {
                     errors.Add($"lookup {query}: no such host");

@@ -35,12 +35,12 @@ internal sealed class KeptLease : IDisposable
     /// <param name="expired">Called when the lease was not renewed in time.</param>
     public KeptLease(long id, ClientLog log, TimeProvider time, Action<KeptLease> expired)
     {
-        // The timers of ThreadTimeProvider follow the system's clock. If a test supplies its own clock,
+        // The timers of DedicatedThreadTimers follow the system's clock. If a test supplies its own clock,
         // that clock's timers must be used.
-        ThreadTimeProvider? urgent = time == TimeProvider.System ? ThreadTimeProvider.Shared : null;
+        DedicatedThreadTimers? urgent = time == TimeProvider.System ? DedicatedThreadTimers.Shared : null;
         (Id, _time) = (id, time);
         _expiry = (urgent ?? time).CreateTimer(_ => expired(this), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        End = new EndSignal(log, urgent, () =>
+        End = new LeaseEndSignal(log, urgent, () =>
         {
             if (time.GetTimestamp() >= Volatile.Read(ref _trustedUntil))
             {
@@ -75,7 +75,7 @@ internal sealed class KeptLease : IDisposable
     public int Interruptions => Volatile.Read(ref _interruptions);
 
     /// <summary>Raised when the lease has ended or may end soon.</summary>
-    public EndSignal End { get; }
+    public LeaseEndSignal End { get; }
 
     /// <summary>Cancelled when the keeper no longer renews the lease, also because its session was abandoned.</summary>
     public CancellationToken Left => _left.Token;

@@ -21,7 +21,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     private MemberListResponse? _list;
     private long? _loggedInAt;
 
-    public DirectCalls Calls { get; } = new(client);
+    public DirectMemberCalls Calls { get; } = new(client);
 
     /// <summary>Whether the client has a user, so that <c>LookAsync</c> can log in again when members refuse the token.</summary>
     public bool CanLogIn => client.Options.User is not null;
@@ -74,7 +74,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     public static async Task<MemberListResponse> ListMembersAsync(ClusterConnection client, CancellationToken cancellation)
     {
         MemberListResponse list = await client.CallAsync(new MemberListRequest(), static (calls, options, request) =>
-            new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, DirectCalls.TimeoutOf(client),
+            new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, DirectMemberCalls.TimeoutOf(client),
             cancellation).ConfigureAwait(false);
         return list.Header is not null ? list : throw new EtcdException(StatusCode.FailedPrecondition,
             "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");

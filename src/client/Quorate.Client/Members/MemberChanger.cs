@@ -6,8 +6,8 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Client.Members;
 
 /// <summary>
-/// Adds or replaces a member, as a <see cref="MemberGoal"/> describes. It reads the state of the cluster, performs the single
-/// next step, and reads the state again.
+/// Adds or replaces a member, as a <see cref="MemberChangeGoal"/> describes. It reads the state of the cluster, performs the
+/// single next step, and reads the state again.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -21,7 +21,7 @@ namespace Quorate.Client.Members;
 /// first, but only if the failure has lasted and the remaining voters that are up still form a quorum.
 /// </para>
 /// </remarks>
-internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time, MemberGoal goal,
+internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time, MemberChangeGoal goal,
     IProgress<MemberChangeProgress>? progress, CancellationToken cancellation)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
@@ -57,7 +57,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         error.Kind is EtcdErrorKind.UnhealthyCluster or EtcdErrorKind.NotEnoughStartedMembers or EtcdErrorKind.LearnerNotReady;
 
     /// <summary>Returns the new member when the goal is reached.</summary>
-    public static async Task<MemberInfo> RunAsync(ClusterConnection client, MemberGoal goal,
+    public static async Task<MemberInfo> RunAsync(ClusterConnection client, MemberChangeGoal goal,
         IProgress<MemberChangeProgress>? progress, CancellationToken cancellation)
     {
         await using var observer = new ClusterObserver(client);
@@ -168,7 +168,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private Task Finish(MemberObservation voter)
     {
-        _result = MemberGoal.InfoOf(voter);
+        _result = MemberChangeGoal.InfoOf(voter);
         return Task.CompletedTask;
     }
 
@@ -255,7 +255,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
                 Name = goal.Name,
                 JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1)
                     .SelectMany(voter => DialableUrls.Of(voter.ClientUrls, voter.PeerUrls))],
-                Addition = absent is null ? null : new(MemberGoal.InfoOf(absent), [.. Verdict.Members.Select(MemberGoal.InfoOf)]),
+                Addition = absent is null ? null
+                    : new(MemberChangeGoal.InfoOf(absent), [.. Verdict.Members.Select(MemberChangeGoal.InfoOf)]),
             });
         }
 
@@ -324,7 +325,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         // Finish without reading the state again, because the removed member may have been the only one that this client can
         // reach.
         await RemoveAsync(old).ConfigureAwait(false);
-        _result = MemberGoal.InfoOf(successor);
+        _result = MemberChangeGoal.InfoOf(successor);
     }
 
     private async Task RemoveAsync(MemberObservation old)

@@ -9,7 +9,7 @@ namespace Quorate.Client.Watching;
 /// <summary>
 /// One gRPC stream that carries many watches. It keeps reading when the reader of one watch is slow, unless that is its only
 /// watch. The stream never reconnects: when it fails, it tells each watch why, and each <c>WatchReader</c> resumes by itself.
-/// Callers hold the lock of <see cref="WatchStreams"/>.
+/// Callers hold the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 internal sealed class SharedWatchStream
 {
@@ -31,13 +31,13 @@ internal sealed class SharedWatchStream
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(500);
 
-    private readonly WatchStreams _streams;
+    private readonly WatchStreamPool _streams;
     private readonly WatchRoute _route;
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call;
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new() { SingleReader = true });
-    private readonly Dictionary<long, MemberWatch> _confirmed = [];
-    private readonly WatchCreations _creations;
-    private readonly StreamProgress _progress;
+    private readonly Dictionary<long, ServerSideWatch> _confirmed = [];
+    private readonly WatchCreateQueue _creations;
+    private readonly WatchProgressTracker _progress;
     private readonly ITimer _checkTimer;
     private readonly ITimer? _heartbeatTimer;
     private Action? _retired;
@@ -55,12 +55,12 @@ internal sealed class SharedWatchStream
 
     /// <param name="first">The subscription for which the stream is opened. The caller adds it.</param>
     /// <param name="retired">Called once, when the stream accepts no more watches.</param>
-    public SharedWatchStream(WatchStreams streams, WatchSubscription first, object? group, Action retired)
+    public SharedWatchStream(WatchStreamPool streams, WatchSubscription first, object? group, Action retired)
     {
         (_streams, _route, _failures, Group, _retired) = (streams, first.Route, first.Failures, group, retired);
-        _creations = new WatchCreations(Send, Answer);
-        _progress = new StreamProgress(Time, Send);
-        _call = ResponseActivity.Observe(first.Open, () => _isHeard = true);
+        _creations = new WatchCreateQueue(Send, Answer);
+        _progress = new WatchProgressTracker(Time, Send);
+        _call = ResponseByteMonitor.Observe(first.Open, () => _isHeard = true);
 
         // The stream outlives its first watch, so it must not keep that caller's context.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
@@ -97,9 +97,9 @@ internal sealed class SharedWatchStream
 
     private TimeSpan Silence => Time.GetElapsedTime(_receivedAt);
 
-    public MemberWatch Add(WatchSubscription owner, WatchCreateRequest request)
+    public ServerSideWatch Add(WatchSubscription owner, WatchCreateRequest request)
     {
-        var watch = new MemberWatch(this, owner, request);
+        var watch = new ServerSideWatch(this, owner, request);
         Count++;
         _creations.Add(watch);
 
@@ -122,7 +122,7 @@ internal sealed class SharedWatchStream
     /// Cancels a watch. Returns the header of the latest progress report that is valid for it, after whose revision it can
     /// resume; null if there is none.
     /// </summary>
-    public ResponseHeader? Remove(MemberWatch watch)
+    public ResponseHeader? Remove(ServerSideWatch watch)
     {
         bool isSpent = watch.Owner!.IsDisplaced || watch.Owner.Stream != this || IsPaused;
         watch.IsRemoved = true;
@@ -148,7 +148,7 @@ internal sealed class SharedWatchStream
     /// Requests a progress report for a watch. etcd's proxy sends none, so there a waiting reader gets a substitute with the
     /// revision 0, which tells a cache to check its range with a read instead.
     /// </summary>
-    public void RequestProgress(MemberWatch watch)
+    public void RequestProgress(ServerSideWatch watch)
     {
         if (_creations.EchoesIds)
         {
@@ -216,7 +216,7 @@ internal sealed class SharedWatchStream
             return;
         }
 
-        MemberWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
+        ServerSideWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
         _progress.Note(response, watch, _confirmations);
         if (watch?.Owner is { IsFull: true, Purpose: WatchPurpose.Events } slow && response.Events.Count > 0)
         {
@@ -244,7 +244,7 @@ internal sealed class SharedWatchStream
         }
     }
 
-    private void Answer(MemberWatch watch, WatchResponse response)
+    private void Answer(ServerSideWatch watch, WatchResponse response)
     {
         if (!response.Canceled && !_creations.EchoesIds)
         {
@@ -311,7 +311,7 @@ internal sealed class SharedWatchStream
         {
             if (_creations.EchoesIds && !IsPaused)
             {
-                Send(ProgressScope.RequestFor(_confirmed.Keys.Take(1)));
+                Send(ProgressWatchIds.RequestFor(_confirmed.Keys.Take(1)));
             }
         }
     }
@@ -337,7 +337,7 @@ internal sealed class SharedWatchStream
             // which as the end of a range means all keys. Its start revision is negative, because recent etcd refuses that before
             // it looks at the token, and so logs nothing if the token has expired.
             ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
-            _creations.Add(new MemberWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
+            _creations.Add(new ServerSideWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
         }
 
         IsOverdue |= attempt > 0;
@@ -345,7 +345,7 @@ internal sealed class SharedWatchStream
         if (attempt < LastAttempt)
         {
             _streams.After(s_step, Time, () => Ask(attempt + 1));
-            Send(ProgressScope.RequestFor([]));
+            Send(ProgressWatchIds.RequestFor([]));
         }
         else if (!_creations.IsWaiting)
         {
@@ -372,7 +372,7 @@ internal sealed class SharedWatchStream
             // Watches that are not confirmed yet fail now, since they lose nothing by trying another member. For running watches
             // an interruption is costly, so they wait until the silence has also lasted a whole check interval.
             var failure = new RpcException(new Status(StatusCode.Unavailable, "the member does not respond"));
-            foreach (MemberWatch waiting in _creations.Pending.Where(watch => watch.Owner is not null).ToList())
+            foreach (ServerSideWatch waiting in _creations.Pending.Where(watch => watch.Owner is not null).ToList())
             {
                 Retire();
                 waiting.Owner?.Lose(waiting, failure);
@@ -403,7 +403,7 @@ internal sealed class SharedWatchStream
             // new streams, and repeat that at each failure, until the culprit is alone on its stream and only it fails.
             object[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
                 ? [.. Enumerable.Range(0, SearchGroups).Select(_ => new object())] : null;
-            MemberWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
+            ServerSideWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
             for (int index = 0; index < watches.Length; index++)
             {
                 watches[index].Owner?.Lose(watches[index], groups is null ? failure : null, groups?[index % SearchGroups]);

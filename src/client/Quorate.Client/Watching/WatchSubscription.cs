@@ -8,10 +8,10 @@ namespace Quorate.Client.Watching;
 /// <summary>
 /// One watch on a <see cref="SharedWatchStream"/>. It is the innermost interceptor of a call, so to the reader, the namespace and
 /// the user's interceptors, it looks like a stream that has only this watch. The methods that streams call need
-/// the lock of <see cref="WatchStreams"/>.
+/// the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 /// <param name="failures">The number of attempts of this watch that have failed in a row.</param>
-internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, WatchPurpose purpose, int failures)
+internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute route, WatchPurpose purpose, int failures)
     : Interceptor, IClientStreamWriter<WatchRequest>, IAsyncStreamReader<WatchResponse>
 {
     /// <summary>
@@ -38,8 +38,8 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private TaskCompletionSource? _arrival;
     private RpcException? _failure;
     private ResponseHeader? _reached;
-    private MemberWatch? _watch;
-    private MemberWatch? _successor;
+    private ServerSideWatch? _watch;
+    private ServerSideWatch? _successor;
 
     /// <summary>
     /// <c>Now</c> is the first revision that has not been delivered. <c>AtMove</c> is the value that it had when a successor last
@@ -191,7 +191,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
         return _failure is null ? false : throw new RpcException(_failure.Status, _failure.Trailers);
     }
 
-    public void Receive(MemberWatch watch, WatchResponse response)
+    public void Receive(ServerSideWatch watch, WatchResponse response)
     {
         if (response.Canceled)
         {
@@ -290,7 +290,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// reports on a stream with such a watch. The extra events are filtered out. Watches in the groups that search for an
     /// oversized message are left alone, because the current revision may be the oversized one.
     /// </summary>
-    public void Rewind(MemberWatch watch, long revision)
+    public void Rewind(ServerSideWatch watch, long revision)
     {
         if (revision > 0 && watch.Start > revision && (Group is null || Group == CatchingUp) && _successor is null)
         {
@@ -302,7 +302,7 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     /// Takes a watch off its stream, and abandons any move in progress. If it is the current watch, and not the successor created
     /// for a move, the subscription ends once the reader has taken the queued responses.
     /// </summary>
-    public void Lose(MemberWatch? watch, RpcException? failure = null, object? nextGroup = null)
+    public void Lose(ServerSideWatch? watch, RpcException? failure = null, object? nextGroup = null)
     {
         if (_successor is { IsRemoved: false })
         {
@@ -326,11 +326,11 @@ internal sealed class WatchSubscription(WatchStreams streams, WatchRoute route, 
     private void Move(SharedWatchStream target, long start) =>
         _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = start });
 
-    private void SwitchToSuccessor(MemberWatch watch)
+    private void SwitchToSuccessor(ServerSideWatch watch)
     {
         if (watch == _successor && !watch.IsRemoved)
         {
-            MemberWatch predecessor = _watch!;
+            ServerSideWatch predecessor = _watch!;
             (_watch, _successor, Group, _next.AtMove) = (watch, null, watch.Stream.Group, _next.Now);
             _reached = predecessor.Stream.Remove(predecessor) ?? _reached;
         }

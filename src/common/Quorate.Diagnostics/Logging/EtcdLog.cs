@@ -163,7 +163,7 @@ public sealed class EtcdLog : IDisposable
 
         buffer.GetSpan(1)[0] = (byte)'\n';
         buffer.Advance(1);
-        return Encoding.UTF8.GetBytes(VisibleText.Lines(Encoding.UTF8.GetString(buffer.WrittenSpan)));
+        return Encoding.UTF8.GetBytes(InvisibleCharEscaper.Lines(Encoding.UTF8.GetString(buffer.WrittenSpan)));
     }
 
     private byte[] ConsoleLine(LogLevel level, string message, IReadOnlyList<(string Key, object? Value)> fields)
@@ -185,7 +185,7 @@ public sealed class EtcdLog : IDisposable
             AppendSpaced(text.Append('\t'), Encoding.UTF8.GetString(buffer.WrittenSpan));
         }
 
-        return Encoding.UTF8.GetBytes(VisibleText.Lines(text.Append('\n').ToString()));
+        return Encoding.UTF8.GetBytes(InvisibleCharEscaper.Lines(text.Append('\n').ToString()));
     }
 
     /// <summary>Appends JSON with a space after each colon and comma outside strings.</summary>

@@ -35,11 +35,11 @@ public sealed class MetricRegistry
 
     /// <summary>Adds gauges whose labels and values a function returns whenever they are read.</summary>
     public void Gauges(string name, string help, string[] labels, Func<IEnumerable<(string[] Labels, double Value)>> read) =>
-        Add(new ReadFamily(name, help, MetricKind.Gauge, labels, read));
+        Add(new CallbackFamily(name, help, MetricKind.Gauge, labels, read));
 
     /// <summary>Adds counters whose labels and values a function returns whenever they are read.</summary>
     internal void Counters(string name, string help, string[] labels, Func<IEnumerable<(string[] Labels, double Value)>> read) =>
-        Add(new ReadFamily(name, help, MetricKind.Counter, labels, read));
+        Add(new CallbackFamily(name, help, MetricKind.Counter, labels, read));
 
     public Histogram Histogram(string name, string help, double[] bounds) => Histograms(name, help, bounds).With();
 

@@ -30,7 +30,7 @@ internal sealed class ProcessGuard
     private const int StopTicks = 60;
 
     private readonly EtcdLog _log;
-    private readonly HeapCheck _heap = new();
+    private readonly FullHeapDetector _heap = new();
     private volatile string? _task;
     private volatile bool _isOutOfMemory;
     private int _ticks;
@@ -60,7 +60,7 @@ internal sealed class ProcessGuard
             return true;
         });
         new Thread(guard.Watch) { Name = "guard", IsBackground = true }.UnsafeStart();
-        PoolLimit.Start();
+        ThreadPoolLimit.Start();
     }
 
     /// <summary>
@@ -91,7 +91,7 @@ internal sealed class ProcessGuard
             // .NET reports a refused thread as a lack of memory too.
             (string, object?)[] cause = error switch
             {
-                OutOfMemoryException or ThreadStartException when !PoolLimit.CanStart(1) =>
+                OutOfMemoryException or ThreadStartException when !ThreadPoolLimit.CanStart(1) =>
                     [("error", "out of threads or memory"), ("remedy", ThreadRemedy)],
                 OutOfMemoryException => [("error", FatalExit.OutOfMemory), ("remedy", MemoryRemedy)],
                 _ => [("error", error.Message)],

@@ -37,7 +37,7 @@ internal static class ConcernFinder
                 "etcdctl compact REVISION"));
         }
 
-        if (RotationProgress.Find(cluster.Members) is { } rotation)
+        if (SecretRotationCheck.Find(cluster.Members) is { } rotation)
         {
             found.Add(rotation);
         }

@@ -43,7 +43,7 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
         return new CertificateAuthority(new Credential(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous);
     }
 
-    public static CertificateAuthority Read(SectionFile file, string name) =>
+    public static CertificateAuthority Read(SectionedPemFile file, string name) =>
         new(file.Credential(name), file.Certificates($"previous-{name}", isOptional: true));
 
     public IEnumerable<(string Name, string Value)> ToSections(string name) =>

@@ -12,7 +12,7 @@ internal sealed class ClientProfile(string path) : ICertificateSource
     private const string CaSection = "ca";
     private const string CertificateSection = "certificate";
 
-    private readonly ReloadingFile<Content> _file = new(path, (content, _) => Parse(new SectionFile(path, content, Kind)));
+    private readonly ReloadingFile<Content> _file = new(path, (content, _) => Parse(new SectionedPemFile(path, content, Kind)));
 
     public string Path { get; } = path;
 
@@ -24,7 +24,7 @@ internal sealed class ClientProfile(string path) : ICertificateSource
 
     /// <summary>Returns the content of a profile, with the private key.</summary>
     public static string Export(IEnumerable<string> endpoints, CertificateAuthority issuer, Credential credential) =>
-        SectionFile.Write(Kind, "Credentials for an etcd cluster. Keep this file private. You may edit the endpoints.",
+        SectionedPemFile.Write(Kind, "Credentials for an etcd cluster. Keep this file private. You may edit the endpoints.",
         [
             (EndpointSection, string.Join(',', endpoints)), (CaSection, Credential.ToPem(issuer.Anchors.Certificates)),
             (CertificateSection, Credential.ToPem(credential.Chain)), ($"{CertificateSection}-key", credential.Key),
@@ -32,7 +32,7 @@ internal sealed class ClientProfile(string path) : ICertificateSource
 
     public SslStreamCertificateContext Read() => _file.Read().Context;
 
-    private static Content Parse(SectionFile file)
+    private static Content Parse(SectionedPemFile file)
     {
         string[] endpoints = file.Text(EndpointSection).Split([',', ' ', '\t', '\n'], StringSplitOptions.RemoveEmptyEntries);
         Credential credential = file.Credential(CertificateSection);

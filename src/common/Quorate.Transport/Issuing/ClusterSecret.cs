@@ -49,7 +49,7 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
     /// <exception cref="IOException">The file is unreadable or invalid.</exception>
     public static ReloadingFile<ClusterSecret> Open(string path) => new(path, (content, last) =>
     {
-        ClusterSecret secret = Parse(new SectionFile(path, content, Kind));
+        ClusterSecret secret = Parse(new SectionedPemFile(path, content, Kind));
         if (last is null || (last.Family == secret.Family && secret.OldestTrusted >= last.OldestTrusted))
         {
             return secret;
@@ -68,13 +68,13 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
     public ClusterSecret Retire() => new(family, generation, peers.WithoutPrevious(), clients.WithoutPrevious());
 
     /// <summary>Returns the content of the file, with the private keys.</summary>
-    public string Export() => SectionFile.Write(Kind, "Whoever can read this file controls the cluster.",
+    public string Export() => SectionedPemFile.Write(Kind, "Whoever can read this file controls the cluster.",
     [
         (FamilySection, family), (GenerationSection, generation.ToString(CultureInfo.InvariantCulture)),
         .. peers.ToSections(PeerSection), .. clients.ToSections(ClientSection),
     ]);
 
-    private static ClusterSecret Parse(SectionFile file) => new(
+    private static ClusterSecret Parse(SectionedPemFile file) => new(
         file.Text(FamilySection) is { Length: NameLength } name ? name : throw file.Damaged(FamilySection),
         int.TryParse(file.Text(GenerationSection), CultureInfo.InvariantCulture, out int number) && number > 0 ? number
             : throw file.Damaged(GenerationSection),

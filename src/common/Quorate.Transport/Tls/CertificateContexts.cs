@@ -15,7 +15,7 @@ internal static class CertificateContexts
     /// <exception cref="CryptographicException">The key is malformed, or belongs to another certificate.</exception>
     public static SslStreamCertificateContext Create(X509Certificate2Collection chain, string key, SslCertificateTrust? announced)
     {
-        HomeDirectory.Ensure();
+        MissingHomeWorkaround.Ensure();
         if (chain[0].PublicKey.Oid.Value == Ed25519Certificate.KeyAlgorithm)
         {
             return SendAsGiven(Ed25519Certificate.CreateContext(chain[0], key, announced), chain);

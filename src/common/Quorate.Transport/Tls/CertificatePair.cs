@@ -70,14 +70,14 @@ internal sealed class CertificatePair(string certFile, string keyFile, Certifica
         try
         {
             SslStreamCertificateContext context = CertificateContexts.Create(chain, key, announced);
-            if (WeakKeys.GetValidationError(context) is not { } weak)
+            if (WeakCertificateCheck.GetValidationError(context) is not { } weak)
             {
                 return context;
             }
 
             // Bundles often end with an old root or cross certificate, which OpenSSL refuses to send and few clients need.
-            context = CertificateContexts.Create(WeakKeys.WithoutWeakExtras(chain), key, announced);
-            return WeakKeys.GetValidationError(context) is null ? context : throw new PemException($"{weak} {files}");
+            context = CertificateContexts.Create(WeakCertificateCheck.WithoutWeakExtras(chain), key, announced);
+            return WeakCertificateCheck.GetValidationError(context) is null ? context : throw new PemException($"{weak} {files}");
         }
         catch (Exception error) when (error is CryptographicException or ArgumentException or AsnContentException
             or NotSupportedException)

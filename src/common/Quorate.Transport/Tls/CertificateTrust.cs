@@ -69,7 +69,7 @@ internal sealed class CertificateTrust
     /// </summary>
     public X509ChainPolicy CreatePolicy()
     {
-        HomeDirectory.Ensure();
+        MissingHomeWorkaround.Ensure();
         return new X509ChainPolicy
         {
             RevocationMode = X509RevocationMode.NoCheck,

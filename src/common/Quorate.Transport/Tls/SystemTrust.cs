@@ -22,7 +22,7 @@ internal static class SystemTrust
         {
             if (s_anchors is null || Environment.TickCount64 - s_readAt > RefreshMilliseconds)
             {
-                HomeDirectory.Ensure();
+                MissingHomeWorkaround.Ensure();
 
                 // .NET splits the system's bundle into two stores, by whether a certificate is self-signed.
                 s_anchors = new TrustAnchors([.. Read(StoreName.Root, StoreLocation.LocalMachine)

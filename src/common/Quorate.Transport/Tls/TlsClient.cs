@@ -53,12 +53,12 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
         params SslApplicationProtocol[] protocols)
     {
         SslStream stream = Refused is null && Register is null ? new SslStream(connection)
-            : new AlertStream(connection, alert => Refused?.Invoke(host, alert));
+            : new AlertAwareSslStream(connection, alert => Refused?.Invoke(host, alert));
         string? certificateError = null;
         try
         {
             SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found,
-                Register is null ? null : sent => ((AlertStream)stream).Registration ??= Register(sent, connection));
+                Register is null ? null : sent => ((AlertAwareSslStream)stream).Registration ??= Register(sent, connection));
             options.ApplicationProtocols = protocols.Length > 0 ? [.. protocols] : null;
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
             return stream;
@@ -67,7 +67,7 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
         {
             if (error is AuthenticationException && certificateError is not null)
             {
-                _ = stream is AlertStream alerts ? alerts.CloseRefusedAsync() : stream.DisposeAsync().AsTask();
+                _ = stream is AlertAwareSslStream alerts ? alerts.CloseRefusedAsync() : stream.DisposeAsync().AsTask();
                 throw new AuthenticationException(certificateError);
             }
 

@@ -7,7 +7,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Tools.Undo;
 
 /// <summary>changes: lists the changes of the keys with a prefix, so that the operator finds the revision of a mistake.</summary>
-internal sealed class ChangesCommand(PrefixContext context)
+internal sealed class ChangesCommand(PrefixCommandContext context)
 {
     private const int MaxCompactions = 10;
 
@@ -28,7 +28,8 @@ internal sealed class ChangesCommand(PrefixContext context)
     public static FlagSet Flags(FlagSet flags) =>
         flags.Add(s_since, s_sinceRevision, s_until, s_untilRevision, s_all, CommonFlags.SimpleOrJson);
 
-    public static Task<int> RunAsync(PrefixContext context) => new ChangesCommand(context).ListAsync(CancellationToken.None);
+    public static Task<int> RunAsync(PrefixCommandContext context) =>
+        new ChangesCommand(context).ListAsync(CancellationToken.None);
 
     private async Task<int> ListAsync(CancellationToken cancellation)
     {
@@ -66,7 +67,7 @@ internal sealed class ChangesCommand(PrefixContext context)
     private async Task ReadClusterAsync(CancellationToken cancellation)
     {
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        var live = new LivePrefix(client, _prefix);
+        var live = new LivePrefixClient(client, _prefix);
         long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         RevisionTimes times = await RevisionTimes.ReadAsync(client, cancellation).ConfigureAwait(false);
         long last = Math.Min(head, _until.Time is { } end ? times.Around(end) : _until.Revision ?? head);
@@ -84,7 +85,7 @@ internal sealed class ChangesCommand(PrefixContext context)
         {
             try
             {
-                await foreach (Event change in LiveChanges.ReadAsync(live, first, last, cancellation).ConfigureAwait(false))
+                await foreach (Event change in LiveChangeReader.ReadAsync(live, first, last, cancellation).ConfigureAwait(false))
                 {
                     _output.Add(change, times.TimeOf(change.Kv.ModRevision));
                 }

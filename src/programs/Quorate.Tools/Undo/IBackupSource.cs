@@ -10,6 +10,7 @@ internal interface IBackupSource
 
     /// <summary>Finds the state to go back to, and the flags that select the same part of the backup again.</summary>
     /// <exception cref="OtherClusterException">The backup is of another cluster, and the flags do not allow that.</exception>
-    Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefix live, TargetChoice choice, PlanOutput output,
+    Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefixClient live, RequestedUndoTarget choice,
+        PlanOutput output,
         CancellationToken cancellation);
 }

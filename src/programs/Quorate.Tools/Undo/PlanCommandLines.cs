@@ -4,7 +4,7 @@ using Quorate.CommandLine;
 namespace Quorate.Tools.Undo;
 
 /// <summary>The commands that an undo or an import suggests. They repeat its flags, but no password or token.</summary>
-internal sealed class PlanCommandLines(PrefixContext context)
+internal sealed class PlanCommandLines(PrefixCommandContext context)
 {
     private static readonly FlagSet.Flag[] s_neverRepeated =
     [

@@ -15,7 +15,7 @@ namespace Quorate.Tools.Undo;
 internal sealed record PlanKind(string Command, string Source, string WhyNoLease, string SpaceAdvice, bool NeedsAllToFit)
 {
     public static readonly PlanKind Undo =
-        new("undo", "at that revision", "has ended", UndoCapacity.CompactionWarning, NeedsAllToFit: false);
+        new("undo", "at that revision", "has ended", UndoCapacityCheck.CompactionWarning, NeedsAllToFit: false);
 
     public static readonly PlanKind Import =
         new("import", "in the file", "cannot be imported", "`etcdctl du` shows what uses the space", NeedsAllToFit: true);

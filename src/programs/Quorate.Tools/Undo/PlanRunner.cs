@@ -4,7 +4,7 @@ using Quorate.CommandLine;
 namespace Quorate.Tools.Undo;
 
 /// <summary>Shows the plan of an undo or an import, checks that it fits, asks for confirmation, and writes it.</summary>
-internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePolicy leases) : IDisposable
+internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases) : IDisposable
 {
     public static readonly Flag<bool> DryRun = Flag.Boolean("dry-run",
         "Change nothing; print the planned writes, and a command that applies them to the keys that have not changed since");
@@ -44,14 +44,14 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
 
     /// <param name="repeat">The command that writes the same steps.</param>
     /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
-    public async Task<int> ApplyAsync(LivePrefix live, string repeat, CancellationToken cancellation)
+    public async Task<int> ApplyAsync(LivePrefixClient live, string repeat, CancellationToken cancellation)
     {
         if (_plan.Count == 0)
         {
             return ExitCodes.Success;
         }
 
-        UndoCapacity capacity = await UndoCapacity.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
+        UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
         foreach (UndoStep step in _plan.Read())
         {
             capacity.Add(step);
@@ -110,7 +110,7 @@ internal sealed class PlanRunner(PrefixContext context, PlanKind kind, LeasePoli
         }
     }
 
-    private async Task WriteAsync(LivePrefix live, UndoWriter writer, string repeat, CancellationToken cancellation)
+    private async Task WriteAsync(LivePrefixClient live, UndoWriter writer, string repeat, CancellationToken cancellation)
     {
         await CheckLargestAsync(writer, onlyReads: false, cancellation).ConfigureAwait(false);
 

@@ -6,7 +6,7 @@ using Quorate.CommandLine;
 namespace Quorate.Tools.Undo;
 
 /// <summary>undo: puts the keys with a prefix back to an earlier state, in the running cluster.</summary>
-internal sealed class UndoCommand(PrefixContext context)
+internal sealed class UndoCommand(PrefixCommandContext context)
 {
     private static readonly Flag<long?> s_revision =
         RevisionOrTime.RevisionFlag("revision", "Revision to revert the keys to: the last revision before the unwanted changes");
@@ -28,7 +28,7 @@ internal sealed class UndoCommand(PrefixContext context)
     public static FlagSet Flags(FlagSet flags) => flags
         .Add(s_revision, s_time, s_until, s_allKeys, s_endedLeases, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
 
-    public static Task<int> RunAsync(PrefixContext context) => new UndoCommand(context).UndoAsync(CancellationToken.None);
+    public static Task<int> RunAsync(PrefixCommandContext context) => new UndoCommand(context).UndoAsync(CancellationToken.None);
 
     private async Task<int> UndoAsync(CancellationToken cancellation)
     {
@@ -39,7 +39,7 @@ internal sealed class UndoCommand(PrefixContext context)
 
         using var runner = new PlanRunner(context, PlanKind.Undo, _leases);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        var live = new LivePrefix(client, _prefix);
+        var live = new LivePrefixClient(client, _prefix);
         string repeat = await PlanAsync(live, runner, cancellation).ConfigureAwait(false);
         return await runner.ApplyAsync(live, repeat, cancellation).ConfigureAwait(false);
     }
@@ -57,9 +57,9 @@ internal sealed class UndoCommand(PrefixContext context)
     /// Finds the state to go back to, prints the plan, and leaves its steps in the runner without writing them. Returns a command
     /// line that names the plan's exact revisions, so that it applies the same plan later.
     /// </summary>
-    private async Task<string> PlanAsync(LivePrefix live, PlanRunner runner, CancellationToken cancellation)
+    private async Task<string> PlanAsync(LivePrefixClient live, PlanRunner runner, CancellationToken cancellation)
     {
-        var choice = new TargetChoice(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
+        var choice = new RequestedUndoTarget(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
         PlanOutput output = runner.Output;
         UndoTarget? target = null;
         try

@@ -7,7 +7,7 @@ const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const INVISIBLE = String.raw`\p{Cc}\p{Cf}\p{Zl}\p{Zp}\u034f\u115f\u1160\u3164\uffa0`;
 
 /**
- * The characters that are shown as escapes, by the same rule as in VisibleText.cs. A zero-width joiner or non-joiner is kept
+ * The characters that are shown as escapes, by the same rule as in InvisibleCharEscaper.cs. A zero-width joiner or non-joiner is kept
  * after a visible character outside ASCII, because Persian, Indic scripts and emoji need it there.
  */
 const HIDDEN = new RegExp(String.raw`(?!(?<=[^\p{ASCII}${INVISIBLE}])[\u200c\u200d])[${INVISIBLE}]`, 'gu');

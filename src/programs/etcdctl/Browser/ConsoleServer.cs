@@ -21,7 +21,7 @@ internal sealed class ConsoleServer : IDisposable
     private readonly HttpListener _listener = new();
     private readonly ConsoleCaller _caller;
     private readonly GrpcBridge _bridge;
-    private readonly MemberDocuments _documents;
+    private readonly MemberHttpFetcher _documents;
     private bool? _isRoot;
 
     /// <param name="port">0 for a free one.</param>
@@ -30,7 +30,7 @@ internal sealed class ConsoleServer : IDisposable
     {
         _caller = new ConsoleCaller(client, isReadOnly, IsRootAsync) { Flags = flags };
         _bridge = new GrpcBridge(client.Connection, isReadOnly);
-        _documents = new MemberDocuments(client.Connection);
+        _documents = new MemberHttpFetcher(client.Connection);
         port = port == 0 ? FindFreePort() : port;
         string origin = $"http://127.0.0.1:{port}";
         Url = origin + _root + Pages;
@@ -112,7 +112,7 @@ internal sealed class ConsoleServer : IDisposable
     {
         (HttpListenerRequest request, HttpListenerResponse response) = (http.Request, http.Response);
         response.Headers["Cache-Control"] = "no-store";
-        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(request.UserHostName ?? "", isHttps: false))
+        foreach ((string name, string value) in ConsoleAsset.SecurityHeaders(request.UserHostName ?? "", isHttps: false))
         {
             response.Headers[name] = value;
         }
@@ -137,7 +137,7 @@ internal sealed class ConsoleServer : IDisposable
                 : _bridge.CallAsync(http, path, stop));
         }
         else if (path.StartsWith(Pages, StringComparison.Ordinal)
-            && ConsoleFile.Read(path[Pages.Length..], _caller.IsReadOnly) is { } file)
+            && ConsoleAsset.Read(path[Pages.Length..], _caller.IsReadOnly) is { } file)
         {
             await SendAsync(response, HttpStatusCode.OK, file.Plain, file.ContentType);
         }

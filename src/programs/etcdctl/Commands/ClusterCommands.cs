@@ -36,7 +36,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan s_listTimeout = TimeSpan.FromSeconds(2);
 
-    private readonly WaitingEndpoints _endpoints = new(context);
+    private readonly WaitingMemberClient _endpoints = new(context);
     private readonly HashSet<string> _joinUrls = [];
     private EtcdClient? _client;
     private bool _hasSeenCluster;
@@ -95,7 +95,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     /// </summary>
     private async Task<string?> StepAsync()
     {
-        WaitingEndpoints.Answer[] answers = await _endpoints.AskAllAsync().ConfigureAwait(false);
+        WaitingMemberClient.Answer[] answers = await _endpoints.AskAllAsync().ConfigureAwait(false);
         _joinUrls.UnionWith(answers.SelectMany(answer => answer.Member?.JoinUrls ?? []));
         string[] obstacles = [.. answers.Select(answer => answer.Obstacle).OfType<string>()];
         if (obstacles.Length == 0)
@@ -155,7 +155,7 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         {
             IEnumerable<string> announced = listed.Members.Where(member => !member.IsLearner)
                 .SelectMany(member => member.ClientURLs).Where(Transport.ClientEndpoint.IsHttps);
-            string[] urls = await new NamedEndpoints().ApplyAsync(announced, [.. context.Endpoints, .. _joinUrls])
+            string[] urls = await new HostNameSubstitution().ApplyAsync(announced, [.. context.Endpoints, .. _joinUrls])
                 .ConfigureAwait(false);
             await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, urls)).ConfigureAwait(false);
         }
@@ -173,7 +173,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         }
 
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        Credential root = IssueCommand.Issue(issuer, new Identity("root", "root"), now, IssueCommand.DefaultLifetime);
+        Credential root = ClusterIssueCommand.Issue(issuer, new Identity("root", "root"), now,
+            ClusterIssueCommand.DefaultLifetime);
         try
         {
             PrivateFile.Create(path, ClientProfile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));
@@ -186,10 +187,10 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         }
     }
 
-    private async Task<string> FoundAsync(WaitingEndpoints.Answer[] answers)
+    private async Task<string> FoundAsync(WaitingMemberClient.Answer[] answers)
     {
         // The order depends only on the members' answers, so commands that run at the same time ask the same member.
-        WaitingEndpoints.Answer founder = answers.OrderBy(answer => answer.Member!.StaysLearner ? 1 : 0)
+        WaitingMemberClient.Answer founder = answers.OrderBy(answer => answer.Member!.StaysLearner ? 1 : 0)
             .ThenBy(answer => answer.Member!.Name, StringComparer.Ordinal).First();
         (HttpStatusCode status, string text) =
             await _endpoints.FoundAsync(founder, (int)context.Flags.Get(s_size)).ConfigureAwait(false);

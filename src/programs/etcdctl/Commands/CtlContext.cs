@@ -111,11 +111,13 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> CreateLastingClientAsync() =>
         CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), waits: false);
 
-    /// <summary>Creates a client for a <see cref="LivePrefix"/>, which retries by itself and adapts its page size.</summary>
+    /// <summary>
+    /// Creates a client for a <see cref="LivePrefixClient"/>, which retries by itself and adapts its page size.
+    /// </summary>
     public async Task<EtcdClient> ConnectForPagesAsync()
     {
         EtcdClient client = CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), Balancing.Sticky, waits: false,
-            LivePrefix.MaxAnswerBytes);
+            LivePrefixClient.MaxAnswerBytes);
         await AuthenticateAsync(client, Max(flags.Get(ConnectionFlags.DialTimeout), CommandTimeout)).ConfigureAwait(false);
         return client;
     }
@@ -149,13 +151,13 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
     public async Task<string> ExplainAsync(Exception error, string? endpoint = null)
     {
-        if (Symptoms.MayLackQuorum(error))
+        if (CallErrorClassifier.MayLackQuorum(error))
         {
             _mayLackQuorum = true;
         }
 
         string text = ErrorText.Of(error);
-        if (!Symptoms.IsUnanswered(error))
+        if (!CallErrorClassifier.IsUnanswered(error))
         {
             return text;
         }

@@ -17,7 +17,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
-    private DirectCalls _direct = Connect(client);
+    private DirectMemberCalls _direct = Connect(client);
     private MemberListResponse? _list;
     private IEnumerable<string> _spareUrls = [];
     private bool _wasKnown;
@@ -57,7 +57,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     /// Creates connections that log in at each member. A spare that has replaced a voter starts from a snapshot, so it does not
     /// know the tokens that were issued before.
     /// </summary>
-    private static DirectCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
+    private static DirectMemberCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
 
     /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>
     private static async Task<T> FirstAsync<T>(Task<T>[] calls)
@@ -81,7 +81,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
         .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
         .Union(client.Options.DiscoveryDomain is null ? client.Options.Endpoints : [])];
 
-    private async Task<DrainResponse> AskAsync(DirectCalls direct)
+    private async Task<DrainResponse> AskAsync(DirectMemberCalls direct)
     {
         try
         {
@@ -124,7 +124,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
         return new DrainResponse { Reason = reason };
     }
 
-    private async Task<MemberListResponse> ListAsync(DirectCalls direct, string? url)
+    private async Task<MemberListResponse> ListAsync(DirectMemberCalls direct, string? url)
     {
         var request = new MemberListRequest { Linearizable = true };
         MemberListResponse list = await direct.CallAsync(url,

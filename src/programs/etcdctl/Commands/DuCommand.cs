@@ -24,7 +24,7 @@ internal static class DuCommand
         });
         TimeSpan? timeout = context.Flags.IsSet(ConnectionFlags.CommandTimeout) ? context.CommandTimeout : null;
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        SpaceResponse response = await SpaceReader.ReadAsync(client, request, timeout, default).ConfigureAwait(false);
+        SpaceResponse response = await SpaceUseReader.ReadAsync(client, request, timeout, default).ConfigureAwait(false);
         context.Printer.Write(new DuOutput(response, context.Format, context.IsHex).ToString());
         return ExitCodes.Success;
     }

@@ -21,11 +21,11 @@ internal static class ExportCommand
     public static FlagSet Flags(FlagSet flags) =>
         flags.Add(s_revision, s_out, CommonFlags.SimpleOrJson.WithHelp("Output format: simple or json; both write JSON"));
 
-    public static async Task<int> RunAsync(PrefixContext context)
+    public static async Task<int> RunAsync(PrefixCommandContext context)
     {
         ByteString prefix = context.ReadPrefix();
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        var live = new LivePrefix(client, prefix);
+        var live = new LivePrefixClient(client, prefix);
         long revision = context.Flags.Get(s_revision) is > 0 and var given ? given
             : (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
         string path = context.Flags.Get(s_out);

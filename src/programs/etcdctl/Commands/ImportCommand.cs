@@ -35,7 +35,7 @@ internal static class ImportCommand
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
         s_leasedKeys, s_planRevision, s_planDigest, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
 
-    public static async Task<int> RunAsync(PrefixContext context)
+    public static async Task<int> RunAsync(PrefixCommandContext context)
     {
         FlagSet flags = context.Flags;
         ImportOptions options = ReadOptions(flags);
@@ -55,7 +55,7 @@ internal static class ImportCommand
         }
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        var live = new LivePrefix(client, planner.Scope);
+        var live = new LivePrefixClient(client, planner.Scope);
         string digest = $"{planner.Digest ^ (await live.ReadHeadAsync(default).ConfigureAwait(false)).ClusterId:x16}";
         if (flags.Get(s_planDigest) is { Length: > 0 } planned && planned != digest)
         {
@@ -108,7 +108,7 @@ internal static class ImportCommand
     /// Returns the value for --plan-revision with which the same plan can be applied later: the revision that the user has given,
     /// or else the cluster's current one.
     /// </summary>
-    private static async Task<long> PlanAsync(LivePrefix live, ImportPlanner planner, PlanRunner runner, long? earlier)
+    private static async Task<long> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner, long? earlier)
     {
         long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
         if (earlier > head)

@@ -38,7 +38,7 @@ internal static class LeaseCommands
             throw CommandException.BadArguments("lease grant command needs TTL argument");
         }
 
-        if (!GoText.TryInt64(NumberUnit.Seconds.ToPlain(context.Arguments[0]), out long ttl, out string problem))
+        if (!GoText.TryInt64(IntegerFlagUnit.Seconds.ToPlain(context.Arguments[0]), out long ttl, out string problem))
         {
             throw CommandException.BadArguments($"bad TTL ({problem})");
         }

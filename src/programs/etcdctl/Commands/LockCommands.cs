@@ -42,7 +42,7 @@ internal static class LockCommands
 
         using var signals = new SignalCancellation { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        await using CommandLock held = await CommandLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
+        await using HeldClusterLock held = await HeldClusterLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
             context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
         if (context.Arguments.Count > 1)
         {
@@ -82,7 +82,7 @@ internal static class LockCommands
             return await ListenAsync(context, client, name, signals).ConfigureAwait(false);
         }
 
-        await using CommandLock held = await CommandLock.AcquireAsync(client, name,
+        await using HeldClusterLock held = await HeldClusterLock.AcquireAsync(client, name,
             GoText.ToBytes(context.Arguments[1]), 60, s_forWholeTtl, signals.Token).ConfigureAwait(false);
         RangeResponse response = await GetAsync(client, held.Key, signals.Token).ConfigureAwait(false);
         Print(context, response);
@@ -129,7 +129,7 @@ internal static class LockCommands
     /// Releases a lock or resigns from an election. If the user has ended the command by a signal, ignores an error.
     /// </summary>
     /// <returns>False if the key turns out to have been lost.</returns>
-    private static async Task<bool> ReleaseAsync(CommandLock held, SignalCancellation signals)
+    private static async Task<bool> ReleaseAsync(HeldClusterLock held, SignalCancellation signals)
     {
         try
         {
@@ -142,7 +142,7 @@ internal static class LockCommands
         }
     }
 
-    private static async Task HoldAsync(CommandLock held, SignalCancellation signals, string lost)
+    private static async Task HoldAsync(HeldClusterLock held, SignalCancellation signals, string lost)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, signals.Token);
         await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -153,7 +153,7 @@ internal static class LockCommands
     }
 
     /// <summary>Runs the command and releases the lock. A loss is reported at once, and turns success into failure.</summary>
-    private static async Task<int> RunLockedAsync(CtlContext context, CommandLock held, SignalCancellation signals)
+    private static async Task<int> RunLockedAsync(CtlContext context, HeldClusterLock held, SignalCancellation signals)
     {
         using var stop = new CancellationTokenSource();
         Task<int> command = ExecuteAsync(context, held, stop.Token);
@@ -175,7 +175,7 @@ internal static class LockCommands
     }
 
     /// <summary>Waits until the command ends or the lock is lost. It warns once if the lease may have expired.</summary>
-    private static async Task WatchLeaseAsync(Task command, CommandLock held)
+    private static async Task WatchLeaseAsync(Task command, HeldClusterLock held)
     {
         Task ended = command.WaitAsync(held.Lost);
         await held.WaitWhileRenewedAsync(ended).ConfigureAwait(false);
@@ -188,7 +188,7 @@ internal static class LockCommands
         await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task<int> ExecuteAsync(CtlContext context, CommandLock held, CancellationToken stop)
+    private static async Task<int> ExecuteAsync(CtlContext context, HeldClusterLock held, CancellationToken stop)
     {
         // Do not override variables that the user has set.
         Dictionary<string, string> variables = new Dictionary<string, string>

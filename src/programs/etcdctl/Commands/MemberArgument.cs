@@ -19,27 +19,27 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
     /// <summary>Returns the id. It is looked up once, so a repeated request cannot hit a later member of the same name.</summary>
     public async Task<ulong> FindAsync(EtcdClient client)
     {
-        if (_id is not null || MemberNames.IsId(text) || text.Length == 0)
+        if (_id is not null || MemberLookup.IsId(text) || text.Length == 0)
         {
             return _id ??= Parse();
         }
 
         IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);
-        return _id ??= Choose(members, MemberNames.Find(members, text));
+        return _id ??= Choose(members, MemberLookup.Find(members, text));
     }
 
     /// <summary>Returns the id of a member to promote. A learner can have the name of the voter that it is to replace.</summary>
     /// <param name="waits">Whether a learner that has not started, and so has no name yet, may turn out to be the one.</param>
     public async Task<ulong> FindLearnerAsync(EtcdClient client, bool waits)
     {
-        if (_id is not null || MemberNames.IsId(text) || text.Length == 0)
+        if (_id is not null || MemberLookup.IsId(text) || text.Length == 0)
         {
             return _id ??= Parse();
         }
 
         IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);
-        MemberInfo[] found = MemberNames.Find(members, text), learners = [.. found.Where(member => member.IsLearner)];
-        if (waits && learners.Length == 0 && !found.Any(member => MemberNames.IsIdOf(member, text)))
+        MemberInfo[] found = MemberLookup.Find(members, text), learners = [.. found.Where(member => member.IsLearner)];
+        if (waits && learners.Length == 0 && !found.Any(member => MemberLookup.IsIdOf(member, text)))
         {
             ThrowIfLearnerIsUnstarted(members, text);
         }
@@ -80,9 +80,9 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
     private ulong Choose(IReadOnlyList<MemberInfo> members, MemberInfo[] found) => found switch
     {
         [] when text.All(char.IsAsciiHexDigit) => Parse(),
-        [] => throw CommandException.BadArguments(MemberNames.DescribeUnknown(members, text)),
+        [] => throw CommandException.BadArguments(MemberLookup.DescribeUnknown(members, text)),
         [MemberInfo only] => only.Id,
-        _ => throw CommandException.BadArguments(MemberNames.DescribeDuplicates(found)),
+        _ => throw CommandException.BadArguments(MemberLookup.DescribeDuplicates(found)),
     };
 
     private ulong Parse() =>

@@ -38,7 +38,7 @@ internal static class MemberStatusCommand
         if (isForPeople)
         {
             IEnumerable<string> advice = verdict.Concerns.Select(each => $"{each}").Concat(verdict.Placement.DescribeObstacles());
-            string list = string.Concat(advice.Select(each => $"\n- {VisibleText.OneLine(each)}"));
+            string list = string.Concat(advice.Select(each => $"\n- {InvisibleCharEscaper.OneLine(each)}"));
             printer.Line($"The cluster {verdict.Summary}.{list}\n");
         }
 
@@ -46,7 +46,7 @@ internal static class MemberStatusCommand
             () => PrintFields(printer, verdict), () => TableOf(verdict));
         if (isForPeople && verdict.Placement.Describe().ToArray() is [_, ..] sentences)
         {
-            printer.Line($"\n{string.Join('\n', sentences.Select(VisibleText.OneLine))}");
+            printer.Line($"\n{string.Join('\n', sentences.Select(InvisibleCharEscaper.OneLine))}");
         }
 
         return verdict switch

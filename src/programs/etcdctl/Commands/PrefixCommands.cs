@@ -28,20 +28,20 @@ internal static class PrefixCommands
     ];
 
     private static CtlCommand Create(string path, string usage, string description, string example,
-        Func<FlagSet, FlagSet> addFlags, Func<PrefixContext, Task<int>> run) => new(path, usage, description, example,
-        flags => addFlags(flags).Add(ConnectionFlags.CommandTimeout.WithDefault(PrefixContext.CommandTimeout)),
+        Func<FlagSet, FlagSet> addFlags, Func<PrefixCommandContext, Task<int>> run) => new(path, usage, description, example,
+        flags => addFlags(flags).Add(ConnectionFlags.CommandTimeout.WithDefault(PrefixCommandContext.CommandTimeout)),
         context => RunAsync(context, run))
         {
             YieldsAbbreviations = true,
         };
 
-    private static async Task<int> RunAsync(CtlContext context, Func<PrefixContext, Task<int>> run)
+    private static async Task<int> RunAsync(CtlContext context, Func<PrefixCommandContext, Task<int>> run)
     {
         using var progress = new ConsoleProgress(Console.Error.WriteLine);
         await using var output = new StreamWriter(Printer.Output, leaveOpen: true);
         using StreamReader? keyboard = Input.IsTerminal ? new StreamReader(Input.Source, leaveOpen: true) : null;
-        return await run(new PrefixContext("etcdctl", context.Flags, context.Arguments,
-            new(new VisibleWriter(output), Console.Error, keyboard, progress)
+        return await run(new PrefixCommandContext("etcdctl", context.Flags, context.Arguments,
+            new(new EscapingWriter(output), Console.Error, keyboard, progress)
             {
                 MergesStreams = !Console.IsOutputRedirected && !Console.IsErrorRedirected,
             },

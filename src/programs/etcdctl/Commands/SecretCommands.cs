@@ -99,7 +99,7 @@ internal static class SecretCommands
             return "No member has this secret yet: copy it to all of them first.";
         }
 
-        return RotationProgress.Find(members) is { Command: null } unfinished ? unfinished.ToString() : null;
+        return SecretRotationCheck.Find(members) is { Command: null } unfinished ? unfinished.ToString() : null;
     }
 
     private static int Show(CtlContext context)

@@ -80,7 +80,7 @@ internal static class TopCommand
             }
             catch (Exception error) when (error is OperationCanceledException or EtcdException { IsTransient: true })
             {
-                failure = $"\nThese figures are out of date: {ReportCells.Text(error.Message)}\n";
+                failure = $"\nThese figures are out of date: {CallReportText.Text(error.Message)}\n";
             }
         }
     }
@@ -99,8 +99,8 @@ internal static class TopCommand
             "prefix" => load.Of(report.ByPrefix((int)flags.Get(s_depth)), window),
             "key" => load.Of(report.ByKey(), window),
             "member" => load.Of(report.ByMember(), window),
-            "holder" => HeldViews.OfHolders(report),
-            "call" => HeldViews.OfCalls(report, context.IsHex),
+            "holder" => HeldResourceViews.OfHolders(report),
+            "call" => HeldResourceViews.OfCalls(report, context.IsHex),
             _ => load.Of(report.ByCaller(withHost: by == "caller"), window),
         };
         return new TopOutput(report, by, view, flags.Get(s_limit));

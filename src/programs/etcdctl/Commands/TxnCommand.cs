@@ -187,7 +187,7 @@ internal static class TxnCommand
                 return compare;
             case "lease":
                 compare.Target = Compare.Types.CompareTarget.Lease;
-                compare.Lease = ComparedLease.Parse(value) ?? throw InvalidNumber(line);
+                compare.Lease = TxnLeaseIdParser.Parse(value) ?? throw InvalidNumber(line);
                 return compare;
             default:
                 throw new CommandException(ExitCodes.InvalidInput, $"malformed comparison: {line} (unknown target {target})");

@@ -28,15 +28,15 @@ internal sealed class CallsOutput(CallsReport report, Printer printer)
 
     private static void WriteJson(JsonWriter json, string member, CallRecord call)
     {
-        json.Name("time").Text(CallText.TimeOf(call.TimeUnixMs, "yyyy-MM-dd'T'HH:mm:ss.fff'Z'"));
+        json.Name("time").Text(CallRowFormatter.TimeOf(call.TimeUnixMs, "yyyy-MM-dd'T'HH:mm:ss.fff'Z'"));
         json.Name("member").Text(member);
         json.Name("user").Text(call.User);
         json.Name("address").Text(call.Address);
         json.Name("method").Text(call.Method);
-        json.Name("kinds").Array(call.Kinds, kind => json.Text(CallText.NameOf(kind)));
+        json.Name("kinds").Array(call.Kinds, kind => json.Text(CallRowFormatter.NameOf(kind)));
         json.Name("keys").Array(call.Keys, access => json.Object(() =>
         {
-            json.Name("action").Text(CallText.NameOf(access.Action));
+            json.Name("action").Text(CallRowFormatter.NameOf(access.Action));
             json.Bytes("key", access.Key);
             json.Bytes("range_end", access.RangeEnd);
             json.Number("deleted", access.Deleted);
@@ -58,10 +58,10 @@ internal sealed class CallsOutput(CallsReport report, Printer printer)
 
     private Table ToTable()
     {
-        var table = new Table(CallText.Titles(report.IsAboutSlowCalls));
+        var table = new Table(CallRowFormatter.Titles(report.IsAboutSlowCalls));
         foreach ((string member, CallRecord call) in report.Records)
         {
-            table.Add(CallText.CellsOf(member, call, report.IsAboutSlowCalls, printer.IsHex));
+            table.Add(CallRowFormatter.CellsOf(member, call, report.IsAboutSlowCalls, printer.IsHex));
         }
 
         return table;

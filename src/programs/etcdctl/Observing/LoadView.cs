@@ -43,14 +43,14 @@ internal sealed class LoadView(TopReport report, string by, bool isWide, bool is
 
     private string[] FiguresOf(TopRow row) => isWide ? row.Figures() :
     [
-        ReportCells.Number(row.Rate(load => load.Calls)), ReportCells.Number(row.Rate(load => load.Writes)),
-        ReportCells.Number(row.Rate(load => load.Errors + load.Conflicts)),
+        CallReportText.Number(row.Rate(load => load.Calls)), CallReportText.Number(row.Rate(load => load.Writes)),
+        CallReportText.Number(row.Rate(load => load.Errors + load.Conflicts)),
         GoText.Size((long)row.Rate(load => load.RequestBytes + load.ResponseBytes)), LastFigureOf(row),
     ];
 
     private string LastFigureOf(TopRow row) =>
-        ShowsWatchers ? ReportCells.Number(row.Sum(load => load.Watchers))
-            : ReportCells.Duration(row.Rate(load => load.DurationUs));
+        ShowsWatchers ? CallReportText.Number(row.Sum(load => load.Watchers))
+            : CallReportText.Duration(row.Rate(load => load.DurationUs));
 
     private void WriteRow(JsonWriter json, TopRow row)
     {
@@ -71,8 +71,8 @@ internal sealed class LoadView(TopReport report, string by, bool isWide, bool is
 
     private string[] NamesOf(TopRow row) => by switch
     {
-        "caller" => [ReportCells.Name(row.Name), ReportCells.Name(row.Host)],
+        "caller" => [CallReportText.Name(row.Name), CallReportText.Name(row.Host)],
         "prefix" or "key" => [row.Prefix.IsEmpty ? "(all keys)" : row.KeyText(isHex)],
-        _ => [ReportCells.Name(row.Name)],
+        _ => [CallReportText.Name(row.Name)],
     };
 }

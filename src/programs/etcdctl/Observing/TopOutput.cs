@@ -20,7 +20,7 @@ internal sealed class TopOutput(TopReport report, string by, TopView view, int l
         Array.ForEach(rows, table.Add);
         string[] blocks =
         [
-            Lines(view.Summary.Split('\n')), hasBorders ? table.ToString() : NarrowText.Columns(view.Titles, rows),
+            Lines(view.Summary.Split('\n')), hasBorders ? table.ToString() : NarrowTextLayout.Columns(view.Titles, rows),
             view.Highlights.Length > 0 ? Lines([.. view.Highlights, "For more, use --by=key, --by=holder or --by=call."]) : "",
             Lines(Notes),
         ];
@@ -36,5 +36,6 @@ internal sealed class TopOutput(TopReport report, string by, TopView view, int l
         json.Name("notes").Array(Notes, json.Text);
     });
 
-    private static string Lines(IEnumerable<string> texts) => string.Concat(texts.Select(text => NarrowText.Wrap(text) + "\n"));
+    private static string Lines(IEnumerable<string> texts) =>
+        string.Concat(texts.Select(text => NarrowTextLayout.Wrap(text) + "\n"));
 }

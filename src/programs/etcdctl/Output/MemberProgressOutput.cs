@@ -30,7 +30,7 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
         string peers = string.Join(',', report.Addition?.Member.PeerUrls ?? []);
         string join =
             "\nStart the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:\n\n"
-            + $"{ShellCommand.Format(new PlannedMember(name, peers).JoinCommand(report.JoinUrls))}\n";
+            + $"{ShellCommand.Format(new MemberStartCommand(name, peers).JoinCommand(report.JoinUrls))}\n";
         return report.Addition is null ? join
             : $"{join}\nOr with these variables, which Go etcd also has:\n\n"
                 + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";

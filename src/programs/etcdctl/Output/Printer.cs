@@ -27,7 +27,7 @@ internal sealed class Printer
     /// The output stream: standard output, except in tests. If it is a terminal, control characters are escaped.
     /// </summary>
     public static Stream Output { get; set; } = Console.IsOutputRedirected ? StandardOutput.Open()
-        : new TerminalStream(StandardOutput.Open());
+        : new EscapingStream(StandardOutput.Open());
 
     public bool IsHex { get; }
 
@@ -87,7 +87,7 @@ internal sealed class Printer
     /// <summary>Writes text or JSON, with invisible characters escaped. Keys and values go through <see cref="Bytes"/>.</summary>
     public void Write(string text)
     {
-        _output.Write(Encoding.UTF8.GetBytes(VisibleText.Lines(text)));
+        _output.Write(Encoding.UTF8.GetBytes(InvisibleCharEscaper.Lines(text)));
         if (!_isPrinting)
         {
             _output.Flush();
@@ -99,7 +99,7 @@ internal sealed class Printer
     /// <summary>Writes a line that contains keys. It is escaped only for a terminal, since scripts need the exact keys.</summary>
     public void LineWithKeys(string text)
     {
-        _output.Write(Encoding.UTF8.GetBytes((_output is TerminalStream ? VisibleText.Lines(text) : text) + "\n"));
+        _output.Write(Encoding.UTF8.GetBytes((_output is EscapingStream ? InvisibleCharEscaper.Lines(text) : text) + "\n"));
         _output.Flush();
     }
 

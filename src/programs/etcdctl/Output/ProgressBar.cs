@@ -36,7 +36,7 @@ internal sealed class ProgressBar : IDisposable
         {
             double share = Math.Clamp(_share(), 0, 1);
             string bar = new string('=', (int)(share * Width)).PadRight(Width);
-            VisibleWriter.RawError.Write(string.Create(CultureInfo.InvariantCulture, $"\r [{bar}] {share * 100,3:0}%"));
+            EscapingWriter.RawError.Write(string.Create(CultureInfo.InvariantCulture, $"\r [{bar}] {share * 100,3:0}%"));
         }
     }
 }

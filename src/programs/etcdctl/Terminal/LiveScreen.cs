@@ -14,7 +14,7 @@ internal static class LiveScreen
 
     public static void Show(string text)
     {
-        s_output.Write(Encoding.UTF8.GetBytes(Home + EraseBelow + VisibleText.Lines(text)));
+        s_output.Write(Encoding.UTF8.GetBytes(Home + EraseBelow + InvisibleCharEscaper.Lines(text)));
         s_output.Flush();
     }
 }

@@ -18,7 +18,7 @@ internal static class BackupAcceptCommand
             throw CommandException.BadArguments("backup accept requires two arguments, the backup and its newest series");
         }
 
-        using IBackupStore store = StoreFlags.Open(context.Flags, location);
+        using IBackupStore store = BackupStoreFlags.Open(context.Flags, location);
         BackupCatalog.Load(store).Find(history);
         using IDisposable claim = Claim(store);
 

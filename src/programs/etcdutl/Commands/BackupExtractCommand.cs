@@ -16,7 +16,7 @@ internal static class BackupExtractCommand
                 "backup extract requires three arguments: the backup, the name of a file in it, and the file to create");
         }
 
-        using IBackupStore store = StoreFlags.Open(context.Flags, location);
+        using IBackupStore store = BackupStoreFlags.Open(context.Flags, location);
         long length = FileExtraction.Run(store, name, output);
         Console.Out.WriteLine($"Extracted {length} bytes to {output}.");
         return ExitCodes.Success;

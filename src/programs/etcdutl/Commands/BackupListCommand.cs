@@ -16,7 +16,7 @@ internal static class BackupListCommand
         }
 
         context.CheckFormat();
-        using IBackupStore store = StoreFlags.Open(context.Flags, context.Arguments[0]);
+        using IBackupStore store = BackupStoreFlags.Open(context.Flags, context.Arguments[0]);
         var catalog = BackupCatalog.Load(store);
         if (catalog.Restorable.Count == 0)
         {
@@ -30,7 +30,7 @@ internal static class BackupListCommand
     private static (string Column, string Field, string Json, object Value, string Text)[] Describe(BackupCatalog catalog,
         BackupSeries history)
     {
-        BaseFile start = history.Bases[0];
+        BaseSnapshotName start = history.Bases[0];
         string first = history.ReadInfo(start) is { } info ? TimeText.Text(info.Time) : "";
         string last = TimeOfEnd(history), cluster = history.Head.ClusterId.ToString("x");
         long size = history.Files.Values.Sum();

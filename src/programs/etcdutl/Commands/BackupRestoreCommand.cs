@@ -35,7 +35,7 @@ internal static class BackupRestoreCommand
     /// <summary>The flags whose values are already contained in the token that --point takes.</summary>
     private static readonly FlagSet.Flag[] s_inToken = [s_revision, s_time, s_history, s_exact, s_leaseTtl];
 
-    public static void Flags(FlagSet flags) => StoreFlags.Add(RestoreFlags.AddMember(flags)
+    public static void Flags(FlagSet flags) => BackupStoreFlags.Add(RestoreFlags.AddMember(flags)
         .Add(s_dataDir, s_revision, s_time, s_history, s_point, s_leaseTtl, s_exact));
 
     public static int Run(UtlContext context)
@@ -49,7 +49,7 @@ internal static class BackupRestoreCommand
             Time = flags.Get(s_time),
         };
         long leaseSeconds = (long)Math.Ceiling(flags.Get(s_leaseTtl).TotalSeconds);
-        using IBackupStore store = StoreFlags.Open(flags, context.Arguments[0]);
+        using IBackupStore store = BackupStoreFlags.Open(flags, context.Arguments[0]);
         var catalog = BackupCatalog.Load(store);
         NewCluster cluster = SnapshotRestoreCommand.ReadCluster(flags);
         RestorePoint? point = flags.IsSet(s_point) ? null : RestorePoint.Find(catalog, request);

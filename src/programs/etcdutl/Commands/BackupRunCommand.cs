@@ -32,7 +32,7 @@ internal static class BackupRunCommand
     public static void Flags(FlagSet flags)
     {
         flags.Add(s_to, s_keep, s_saveInterval, s_baseInterval, s_metricsAddr);
-        StoreFlags.AddForWriting(flags);
+        BackupStoreFlags.AddForWriting(flags);
         flags.Add(ConnectionFlags.Define(commandTimeout: "10s"));
     }
 
@@ -52,7 +52,8 @@ internal static class BackupRunCommand
             throw CommandException.BadArguments("backup run takes no arguments: the folder is named by --to");
         }
 
-        EtcdClientOptions cluster = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
+        EtcdClientOptions cluster =
+            await ConnectionFlagReader.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
         EtcdClientOptions[] members = [.. cluster.Endpoints.Select(endpoint => cluster with { Endpoints = [endpoint] })];
         TimeSpan interval = flags.Get(s_saveInterval);
         var options = new BackupRunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
@@ -61,9 +62,9 @@ internal static class BackupRunCommand
         using var ended = new CancellationTokenSource();
         long endedAt = 0;
         using var signals = new StopSignals(End);
-        using IBackupStore store = StoreFlags.OpenForWriting(flags, flags.Get(s_to));
+        using IBackupStore store = BackupStoreFlags.OpenForWriting(flags, flags.Get(s_to));
         using IDisposable claim = BackupCatalog.Claim(store);
-        using var report = new ConsoleRunReport();
+        using var report = new StderrBackupReport();
         report.Prepare();
         ProcessMetrics.Register(report.Metrics);
         ProcessGuard.Start(UtlContext.Log);

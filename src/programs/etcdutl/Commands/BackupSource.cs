@@ -22,7 +22,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
         "Accept the backup in --from even if it was taken from another cluster, or from this cluster before the cluster "
         + "was restored");
 
-    public static void AddFlags(FlagSet flags) => StoreFlags.Add(flags.Add(s_from, s_lineage));
+    public static void AddFlags(FlagSet flags) => BackupStoreFlags.Add(flags.Add(s_from, s_lineage));
 
     public static void AddUndoFlags(FlagSet flags) => AddFlags(flags.Add(s_otherCluster));
 
@@ -31,7 +31,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
     {
         if (flags.IsSet(s_from))
         {
-            return new BackupSource(flags, StoreFlags.Open(flags, flags.Get(s_from)));
+            return new BackupSource(flags, BackupStoreFlags.Open(flags, flags.Get(s_from)));
         }
 
         var own = new FlagSet();
@@ -54,7 +54,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
             output.BeginHistory(history.Name);
             output.Note($"{history.Name} has the changes after revision {history.Bases[0].Revision}, up to {history.End}."
                 + (history.MissingEnd is { } missing ? $" Some may be lost: {missing}." : ""));
-            foreach ((Event change, long time) in BackupChanges.Read(history, first, end.Revision ?? long.MaxValue, since))
+            foreach ((Event change, long time) in BackupChangeReader.Read(history, first, end.Revision ?? long.MaxValue, since))
             {
                 if (since <= time && time <= until && change.Kv.Key.Span.StartsWith(prefix.Span))
                 {
@@ -64,7 +64,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
         }
     }
 
-    public async Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefix live, TargetChoice choice,
+    public async Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefixClient live, RequestedUndoTarget choice,
         PlanOutput output, CancellationToken cancellation)
     {
         var catalog = BackupCatalog.Load(store);
@@ -78,7 +78,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
         bool isOther = flags.Get(s_otherCluster);
         if (!isOther)
         {
-            await BackupOrigin.CheckAsync(point.History, live, choice.Head, cancellation).ConfigureAwait(false);
+            await BackupOriginCheck.CheckAsync(point.History, live, choice.Head, cancellation).ConfigureAwait(false);
         }
 
         choice.CheckRevisions(isOther ? 0 : point.Revision);
@@ -94,7 +94,7 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
         return (target, flags.IsSet(s_lineage) ? [] : [$"--{s_lineage.Name}={name}"]);
 
         IAsyncEnumerable<KeyValue> Read(RestorePoint state) =>
-            BackupKeys.Read(state, live.Range.Key, live.Range.End, output.ShowProgress).ToAsyncEnumerable();
+            BackupKeyReader.Read(state, live.Range.Key, live.Range.End, output.ShowProgress).ToAsyncEnumerable();
     }
 
     public void Dispose() => store.Dispose();

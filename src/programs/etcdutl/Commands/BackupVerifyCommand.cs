@@ -14,7 +14,7 @@ internal static class BackupVerifyCommand
         + "cluster was wiped or replaced and you have not confirmed that with \"backup accept\"")
         .IfSet(text => BackupRunCommand.ParseDays("max-age", text));
 
-    public static void Flags(FlagSet flags) => StoreFlags.Add(flags.Add(s_maxAge));
+    public static void Flags(FlagSet flags) => BackupStoreFlags.Add(flags.Add(s_maxAge));
 
     public static int Run(UtlContext context)
     {
@@ -24,7 +24,7 @@ internal static class BackupVerifyCommand
         }
 
         TimeSpan? maxAge = context.Flags.Get(s_maxAge);
-        using IBackupStore store = StoreFlags.Open(context.Flags, context.Arguments[0]);
+        using IBackupStore store = BackupStoreFlags.Open(context.Flags, context.Arguments[0]);
         using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
         IReadOnlyList<string> faults = BackupCheck.Run(BackupCatalog.Load(store), maxAge, TimeProvider.System,
             line => progress.Interrupt(() => Console.Out.WriteLine(line)), progress.Show);

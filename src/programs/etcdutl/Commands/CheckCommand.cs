@@ -26,7 +26,7 @@ internal static class CheckCommand
             throw CommandException.BadArguments("check requires exactly one argument, the data directory of a member");
         }
 
-        DirectoryReport report = DirectoryReader.Read(context.Arguments[0], context.Flags.Get(s_walDir), context.Timeout);
+        DirectoryReport report = DataDirectoryReader.Read(context.Arguments[0], context.Flags.Get(s_walDir), context.Timeout);
         Version current = report.Cluster.Version ?? report.StorageVersion ?? new Version(3, 5);
         string asked = context.Flags.Get(s_targetVersion);
         Version next = current < s_newest ? new Version(3, current.Minor + 1) : s_newest;
@@ -45,7 +45,7 @@ internal static class CheckCommand
             Console.Out.WriteLine($"  {member.HexId} {name} {string.Join(',', member.PeerUrls)}{role}");
         }
 
-        string[] obstacles = [.. VersionCheck.FindObstacles(report, current, target)];
+        string[] obstacles = [.. TargetVersionCheck.FindObstacles(report, current, target)];
         string compatible = (current > s_newest ? s_newest : current).ToString(2);
         Console.Out.WriteLine(report.HasOldKeys && !report.HasIgnoredOldKeys
             ? $"Quorate refuses it, because it has data of the v2 API: {V2Keys.Remedy}."

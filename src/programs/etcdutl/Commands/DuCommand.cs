@@ -17,7 +17,8 @@ internal static class DuCommand
 
         SpaceRequest request = DuFlags.ToRequest(context.Flags, context.Arguments.ElementAtOrDefault(1) ?? "");
         string path = context.Arguments[0];
-        var file = new DatabaseFile(Directory.Exists(path) ? Path.Join(path, "member", "snap", "db") : path, context.Timeout);
+        var file = new DatabaseInspector(Directory.Exists(path) ? Path.Join(path, "member", "snap", "db") : path,
+            context.Timeout);
         Console.Out.Write(new DuOutput(file.Measure(request), context.Flags.Get(CommonFlags.Format)).ToString());
         return ExitCodes.Success;
     }

@@ -25,7 +25,7 @@ internal static class HashKvCommand
         context.CheckFormat();
         try
         {
-            KeyHash hash = new DatabaseFile(context.Arguments[0], context.Timeout).HashKv(context.Flags.Get(s_rev));
+            KeyHash hash = new DatabaseInspector(context.Arguments[0], context.Timeout).HashKv(context.Flags.Get(s_rev));
             context.Print(
             [
                 ("hash", "Hash", "hash", hash.Hash, $"{hash.Hash}"),

@@ -13,28 +13,30 @@ internal static class PrefixCommands
 
     public static void UndoFlags(FlagSet flags) => BackupSource.AddUndoFlags(AddConnection(UndoCommand.Flags(flags)));
 
-    public static int Run(UtlContext context, Func<PrefixContext, Task<int>> command)
+    public static int Run(UtlContext context, Func<PrefixCommandContext, Task<int>> command)
     {
         using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
         var terminal = new CommandStreams(Console.Out, Console.Error, Console.IsInputRedirected ? null : Console.In, progress);
         return RunAsync(context, terminal, command).GetAwaiter().GetResult();
     }
 
-    public static async Task<int> RunAsync(UtlContext context, CommandStreams terminal, Func<PrefixContext, Task<int>> command)
+    public static async Task<int> RunAsync(UtlContext context, CommandStreams terminal,
+        Func<PrefixCommandContext, Task<int>> command)
     {
         using var backup = BackupSource.Open(context.Flags);
-        return await command(new PrefixContext("etcdutl", context.Flags, context.Arguments, terminal,
+        return await command(new PrefixCommandContext("etcdutl", context.Flags, context.Arguments, terminal,
             () => ConnectAsync(context.Flags))
         {
             Backup = backup,
         }).ConfigureAwait(false);
     }
 
-    private static FlagSet AddConnection(FlagSet flags) => flags.Add(ConnectionFlags.Define(PrefixContext.CommandTimeout));
+    private static FlagSet AddConnection(FlagSet flags) => flags.Add(ConnectionFlags.Define(PrefixCommandContext.CommandTimeout));
 
     private static async Task<EtcdClient> ConnectAsync(FlagSet flags)
     {
-        EtcdClientOptions options = await SourceFlags.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
-        return new EtcdClient(options with { MaxReceiveBytes = options.MaxReceiveBytes ?? LivePrefix.MaxAnswerBytes });
+        EtcdClientOptions options =
+            await ConnectionFlagReader.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
+        return new EtcdClient(options with { MaxReceiveBytes = options.MaxReceiveBytes ?? LivePrefixClient.MaxAnswerBytes });
     }
 }

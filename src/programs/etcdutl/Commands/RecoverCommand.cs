@@ -50,12 +50,12 @@ internal static class RecoverCommand
         }
 
         var survivors = new SurvivingMembers(ReadAll(context, logs));
-        var addresses = new NewAddresses(context.Flags.Get(s_newPeerUrls), survivors);
+        var addresses = new PeerUrlChanges(context.Flags.Get(s_newPeerUrls), survivors);
         string output = context.Flags.Get(s_dataDir) is { Length: > 0 } given ? given
             : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
         bool restarts = survivors.HasQuorum && addresses.IsEmpty;
         IReadOnlyList<string> answering = restarts || context.Flags.Get(s_skipPeerCheck) ? []
-            : new PeerCheck(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
+            : new RunningPeerFinder(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
         var steps = new RecoverySteps(survivors, addresses, output);
         if (restarts)
@@ -125,7 +125,7 @@ internal static class RecoverCommand
         {
             try
             {
-                reports.Add(DirectoryReader.Read(path, logs.Count > 0 ? logs[index] : "", context.Timeout, salvages: true));
+                reports.Add(DataDirectoryReader.Read(path, logs.Count > 0 ? logs[index] : "", context.Timeout, salvages: true));
             }
             catch (BackupException error)
             {
@@ -163,7 +163,7 @@ internal static class RecoverCommand
         "  " + ShellCommand.Format(["etcdutl", .. words, "--data-dir", RecoverySteps.Unused($"{lost.TrimEnd('/')}-recovered")]);
 
     private static bool HasDatabase(string path, TimeSpan timeout) =>
-        new DatabaseFile($"{path}/member/snap/db", timeout).HasData();
+        new DatabaseInspector($"{path}/member/snap/db", timeout).HasData();
 
     /// <summary>The separate WAL directory of a member; null if it has none.</summary>
     private static string? LogOf(DirectoryReport report, IReadOnlyList<string> directories, IReadOnlyList<string> logs) =>

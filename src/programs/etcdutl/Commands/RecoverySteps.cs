@@ -12,7 +12,7 @@ namespace Quorate.Etcdutl.Commands;
 /// change of the membership waits until the cluster is ready for it, and a new member gets its vote only when it has the data.
 /// </summary>
 /// <param name="output">The directory of a new cluster; the directories of further members are named after it.</param>
-internal sealed class RecoverySteps(SurvivingMembers survivors, NewAddresses addresses, string output)
+internal sealed class RecoverySteps(SurvivingMembers survivors, PeerUrlChanges addresses, string output)
 {
     private const string EndpointsVariable = "ETCDCTL_ENDPOINTS";
     private const string Wait = "--wait=1h";

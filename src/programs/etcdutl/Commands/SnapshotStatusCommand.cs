@@ -14,7 +14,7 @@ internal static class SnapshotStatusCommand
         }
 
         context.CheckFormat();
-        DatabaseFile.Status status = new DatabaseFile(context.Arguments[0], context.Timeout).ReadStatus();
+        DatabaseInspector.Status status = new DatabaseInspector(context.Arguments[0], context.Timeout).ReadStatus();
         context.Print(
         [
             ("hash", "Hash", "hash", status.Hash, status.Hash.ToString("x")),

@@ -13,7 +13,7 @@ namespace Quorate.Admin.Exports;
 /// </summary>
 internal sealed class ImportFile : IDisposable
 {
-    private readonly PairFile _pairs = new();
+    private readonly KeyValueTempFile _pairs = new();
     private readonly List<long> _offsets = [];
     private ByteString _lastKey = ByteString.Empty;
     private bool _isSorted = true;

@@ -11,7 +11,7 @@ namespace Quorate.Admin.Exports;
 
 /// <summary>Reads the file of <see cref="ExportWriter"/>, or a range response as "etcdctl get -w json" prints it.</summary>
 /// <param name="joinedLines">A temporary file in which the lines of a value are collected.</param>
-internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream joinedLines, int maxValueBytes)
+internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream joinedLines, int maxValueBytes)
 {
     /// <summary>The largest request that a member can accept, whatever its --max-request-bytes is.</summary>
     private const int MaxValueBytes = 2047 << 20;
@@ -23,13 +23,14 @@ internal sealed class ImportParser(JsonTokens json, ImportFile file, Stream join
     private ExportSummary? _summary;
 
     /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line.</exception>
-    public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokens.MaxTokenBytes, int maxValueBytes = MaxValueBytes)
+    public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokenReader.MaxTokenBytes,
+        int maxValueBytes = MaxValueBytes)
     {
         var file = new ImportFile();
         try
         {
-            using var json = new JsonTokens(input, maxTokenBytes);
-            using FileStream joinedLines = PairFile.CreateTemporaryFile();
+            using var json = new JsonTokenReader(input, maxTokenBytes);
+            using FileStream joinedLines = KeyValueTempFile.CreateTemporaryFile();
             new ImportParser(json, file, joinedLines, maxValueBytes).ReadFile();
             file.Complete();
             return file;

@@ -59,7 +59,7 @@ internal sealed class ImportPlanner
 
     /// <param name="head">The current revision of the cluster.</param>
     /// <param name="earlier">Keys that were changed after this revision are skipped; null to skip none.</param>
-    public IAsyncEnumerable<UndoStep> PlanAsync(LivePrefix live, long head, long? earlier, CancellationToken cancellation)
+    public IAsyncEnumerable<UndoStep> PlanAsync(LivePrefixClient live, long head, long? earlier, CancellationToken cancellation)
     {
         var target = new UndoTarget(0, ReadPairs().ToAsyncEnumerable())
         {

@@ -11,7 +11,8 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     CallListRequest request)
 {
     private readonly (string Member, CallListResponse Response)[] _responses =
-        [.. members.Where(each => each.Response is not null).Select(each => (ReportCells.NameOf(each.Member), each.Response!))];
+        [.. members.Where(each => each.Response is not null)
+            .Select(each => (CallReportText.NameOf(each.Member), each.Response!))];
 
     public (string Member, CallRecord Call)[] Records => field ??=
     [
@@ -44,7 +45,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     public static Kind[]? ParseKinds(IReadOnlyList<string> names)
     {
         Kind[] kinds = names is ["all"] ? Enum.GetValues<Kind>()[1..]
-            : [.. names.Select(name => Array.Find(Enum.GetValues<Kind>(), each => CallText.NameOf(each) == name.Trim()))];
+            : [.. names.Select(name => Array.Find(Enum.GetValues<Kind>(), each => CallRowFormatter.NameOf(each) == name.Trim()))];
         return kinds.Contains(Kind.Unspecified) ? null : kinds;
     }
 
@@ -54,7 +55,8 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     public string NoteOnStart()
     {
         IEnumerable<string> starts =
-            _responses.Select(each => $"{ReportCells.Name(each.Member)} {CallText.TimeOf(each.Response.StartedUnixMs)}");
+            _responses.Select(each =>
+                $"{CallReportText.Name(each.Member)} {CallRowFormatter.TimeOf(each.Response.StartedUnixMs)}");
         return $"Records begin when a member starts ({string.Join(", ", starts)}). `etcd --audit-log` keeps them longer.";
     }
 
@@ -78,21 +80,22 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
                 + "shows the revision at which it was deleted.";
         }
 
-        foreach (string note in ReportCells.NotesOnMissing(members))
+        foreach (string note in CallReportText.NotesOnMissing(members))
         {
             yield return note;
         }
 
         if (_responses.Any(each => each.Response.IsOwnOnly))
         {
-            yield return ReportCells.OwnOnlyNote;
+            yield return CallReportText.OwnOnlyNote;
         }
 
         foreach ((string member, CallListResponse response) in _responses.Where(each => each.Response.Horizons.Count > 0))
         {
             IEnumerable<string> ends =
-                response.Horizons.Select(each => $"{CallText.NameOf(each.Kind)} until {CallText.TimeOf(each.TimeUnixMs)}");
-            yield return $"{ReportCells.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
+                response.Horizons.Select(each =>
+                    $"{CallRowFormatter.NameOf(each.Kind)} until {CallRowFormatter.TimeOf(each.TimeUnixMs)}");
+            yield return $"{CallReportText.Name(member)} has discarded older records: {string.Join(", ", ends)}.";
         }
     }
 
@@ -109,7 +112,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
             return null;
         }
 
-        string key = ReportCells.Key(request.Key.Span, isHex: false);
+        string key = CallReportText.Key(request.Key.Span, isHex: false);
         long written = LastRevision(access => access.Action == Action.Put
             && (access.IsTruncated ? request.Key.Span.StartsWith(access.Key.Span) : access.Key == request.Key));
         long deleted = LastRevision(access => access.Deleted > 0 && (access.Key == request.Key || !access.RangeEnd.IsEmpty));
@@ -140,7 +143,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
         }
         catch (EtcdException error)
         {
-            return [$"The members' disks and links could not be checked: {ReportCells.Text(error.Message)}."];
+            return [$"The members' disks and links could not be checked: {CallReportText.Text(error.Message)}."];
         }
     }
 }

@@ -26,7 +26,7 @@ internal static class MemberSurvey
         // have not responded yet.
         for (int round = 0; round < 4 * list.Members.Count && urls.Length > 0 && responses.Count < list.Members.Count; round++)
         {
-            await using var calls = new DirectCalls(client);
+            await using var calls = new DirectMemberCalls(client);
             string? token = client.Token;
             await Task.WhenAll(urls.Select(url => AskAsync(calls, url))).ConfigureAwait(false);
             if (round == 0 && errors.Values.Any(error => ClusterConnection.IsStale(error.Message)) && client.ForgetToken(token))
@@ -54,7 +54,7 @@ internal static class MemberSurvey
                 .FirstOrDefault("its client URL leads to another member"),
         };
 
-        async Task AskAsync(DirectCalls calls, string url)
+        async Task AskAsync(DirectMemberCalls calls, string url)
         {
             try
             {

@@ -28,9 +28,9 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
 
     public string Sort => sort;
 
-    public HeldReport Held => field ??= new HeldReport(
+    public HeldResourceReport Held => field ??= new HeldResourceReport(
         [.. members.Where(each => each.Response is not null)
-            .Select(each => (ReportCells.NameOf(each.Member), each.Response!.Held))]);
+            .Select(each => (CallReportText.NameOf(each.Member), each.Response!.Held))]);
 
     public string Summary
     {
@@ -52,7 +52,7 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     }
 
     public IEnumerable<TopRow> ByMember() => Rank(members.Where(each => each.Response is not null).Select(each =>
-        new TopRow { Name = ReportCells.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));
+        new TopRow { Name = CallReportText.NameOf(each.Member), Loads = [(each.Response!.Total, each.Response.DurationMs)] }));
 
     public IEnumerable<TopRow> ByCaller(bool withHost) => Rank(
         from response in _responses
@@ -106,8 +106,8 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         if (Total.Sum(load => load.Conflicts) > 0
             && ByCaller(withHost: true).MaxBy(row => row.Rate(load => load.Conflicts)) is { } loser)
         {
-            yield return $"Most failed compare-and-swaps: {ReportCells.Who(loser.Name, loser.Host)} "
-                + $"({ReportCells.Number(loser.Rate(load => load.Conflicts))}/s)";
+            yield return $"Most failed compare-and-swaps: {CallReportText.Who(loser.Name, loser.Host)} "
+                + $"({CallReportText.Number(loser.Rate(load => load.Conflicts))}/s)";
         }
 
         foreach (string line in Held.Highlights())
@@ -119,15 +119,15 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
     /// <summary>Says what the figures do not cover.</summary>
     public IEnumerable<string> Notes(TimeSpan window)
     {
-        List<string> notes = [.. ReportCells.NotesOnMissing(members)];
+        List<string> notes = [.. CallReportText.NotesOnMissing(members)];
         string[] shorter = [.. members.Where(each => each.Response?.DurationMs < window.TotalMilliseconds)
-            .Select(each => $"{ReportCells.Name(ReportCells.NameOf(each.Member))} {each.Response!.DurationMs / 1000}s")];
+            .Select(each => $"{CallReportText.Name(CallReportText.NameOf(each.Member))} {each.Response!.DurationMs / 1000}s")];
         if (shorter.Length > 0)
         {
             notes.Add($"The window is shorter after a start, or with very many prefixes: {string.Join(", ", shorter)}.");
         }
 
-        return IsOwnOnly ? notes.Append(ReportCells.OwnOnlyNote) : notes;
+        return IsOwnOnly ? notes.Append(CallReportText.OwnOnlyNote) : notes;
     }
 
     private static IEnumerable<TopRow> PartsOf(IEnumerable<(CallerLoad Caller, long Milliseconds)> callers) =>

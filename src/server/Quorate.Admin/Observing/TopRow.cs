@@ -36,18 +36,18 @@ internal sealed class TopRow
 
     public string[] Figures() =>
     [
-        ReportCells.Number(Rate(load => load.Calls)), ReportCells.Number(Rate(load => load.Writes)),
-        ReportCells.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
-        GoText.Size((long)Rate(load => load.ResponseBytes)), ReportCells.Duration(Rate(load => load.DurationUs)),
-        ReportCells.Number(Sum(load => load.Watchers)), ReportCells.Number(Rate(load => load.Conflicts)),
+        CallReportText.Number(Rate(load => load.Calls)), CallReportText.Number(Rate(load => load.Writes)),
+        CallReportText.Number(Rate(load => load.Errors)), GoText.Size((long)Rate(load => load.RequestBytes)),
+        GoText.Size((long)Rate(load => load.ResponseBytes)), CallReportText.Duration(Rate(load => load.DurationUs)),
+        CallReportText.Number(Sum(load => load.Watchers)), CallReportText.Number(Rate(load => load.Conflicts)),
     ];
 
-    public string KeyText(bool isHex) => ReportCells.Key(Prefix.Span, isHex) + (IsTruncated ? "..." : "");
+    public string KeyText(bool isHex) => CallReportText.Key(Prefix.Span, isHex) + (IsTruncated ? "..." : "");
 
     public string Mostly(bool isHex) => Parts switch
     {
-        [] => ReportCells.None,
-        [{ Prefix.IsEmpty: true } part, ..] => ReportCells.Name(part.Name),
-        [var part, ..] => $"{ReportCells.Name(part.Name)} {ReportCells.Key(part.Prefix.Span, isHex)}",
+        [] => CallReportText.None,
+        [{ Prefix.IsEmpty: true } part, ..] => CallReportText.Name(part.Name),
+        [var part, ..] => $"{CallReportText.Name(part.Name)} {CallReportText.Key(part.Prefix.Span, isHex)}",
     };
 }

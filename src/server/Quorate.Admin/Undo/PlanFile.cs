@@ -10,7 +10,7 @@ namespace Quorate.Admin.Undo;
 /// </summary>
 internal sealed class PlanFile : IDisposable
 {
-    private readonly PairFile _file = new();
+    private readonly KeyValueTempFile _file = new();
     private readonly List<(long Created, long Offset)> _puts = [];
     private readonly List<(long Created, long Offset)> _deletions = [];
     private readonly List<(long Created, long Offset)> _kubernetesDeletions = [];

@@ -18,7 +18,7 @@ internal sealed record UndoTarget(long Revision, IAsyncEnumerable<KeyValue> Pair
 
     /// <summary>A state in the cluster's own history.</summary>
     /// <param name="until">The last revision to undo; 0 for all.</param>
-    public static UndoTarget InHistory(LivePrefix live, long revision, long until, CancellationToken cancellation) =>
+    public static UndoTarget InHistory(LivePrefixClient live, long revision, long until, CancellationToken cancellation) =>
         new(revision, live.ReadAsync(revision, mayAdvance: false, cancellation))
         {
             AtEnd = until == 0 ? null : live.ReadAsync(until, mayAdvance: false, cancellation),

@@ -10,7 +10,7 @@ namespace Quorate.Admin.Undo;
 /// </summary>
 /// <param name="newLeaseTtl">The TTL of a new lease for the keys whose lease has ended; null for no lease.</param>
 /// <param name="report">Gets each step when it is done, with an action that tells whether it was written or skipped.</param>
-internal sealed class UndoWriter(LivePrefix live, TimeSpan? newLeaseTtl, Action<UndoStep> report)
+internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, Action<UndoStep> report)
 {
     // These fit the default limits of a cluster. They are lowered when it refuses a transaction.
     private int _maxSteps = 128;

@@ -10,7 +10,7 @@ namespace Quorate.Auth.Tokens;
 /// <summary>
 /// JSON Web Tokens (RFC 7519, 7515). Each member signs and verifies them with its own key files (spec 03 §6.5).
 /// </summary>
-internal sealed class JwtTokens : ITokens
+internal sealed class JwtTokens : ITokenProvider
 {
     /// <summary>The cache of verified tokens is cleared each time this many have been added, which bounds its memory.</summary>
     private const int MaxVerified = 4096;

@@ -3,7 +3,7 @@ using Quorate.Protocol;
 namespace Quorate.Auth.Tokens;
 
 /// <summary>Used if no type of tokens is configured: every login fails.</summary>
-internal sealed class NoTokens : ITokens
+internal sealed class NoTokens : ITokenProvider
 {
     public string NewPrefix() => throw EtcdErrors.AuthenticationFailed;
 

@@ -15,7 +15,7 @@ namespace Quorate.Auth.Tokens;
 /// logs in again, as after its expiry. It is thread-safe, and resolving a token takes no lock.
 /// </remarks>
 /// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
-internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokens
+internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokenProvider
 {
     /// <summary>The memory of one token in bytes, including its entries in the tables.</summary>
     public const int TokenSize = 200;

@@ -35,8 +35,8 @@ internal sealed class BackupSeries
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
         Current = [.. files.Keys.Where(name => Expiries is not [.., var last] || !last.Covers(name))];
         Bases = [.. Current.Where(name => name.EndsWith(FileNames.SnapshotSuffix, StringComparison.Ordinal))
-            .Select(BaseFile.Parse).OfType<BaseFile>().OrderBy(file => (file.Revision, file.Number))];
-        Segments = SegmentOrder.Arrange(Current.Select(ParseSegment).OfType<Segment>());
+            .Select(BaseSnapshotName.Parse).OfType<BaseSnapshotName>().OrderBy(file => (file.Revision, file.Number))];
+        Segments = SegmentSorter.Arrange(Current.Select(ParseSegment).OfType<Segment>());
         _lastSegment = Segments.LastOrDefault(segment => !segment.IsOld).Number;
         LastNumber = Current.Select(name => FileNames.Parse(name) is (FileNames.Stopped, [var last]) ? (int)last : 0)
             .Concat(Bases.Select(file => file.Number)).Append(_lastSegment).Max();
@@ -60,11 +60,11 @@ internal sealed class BackupSeries
     public IReadOnlyList<ExpiryMarker> Expiries { get; }
 
     /// <summary>The base snapshots that have not expired, oldest first.</summary>
-    public IReadOnlyList<BaseFile> Bases { get; }
+    public IReadOnlyList<BaseSnapshotName> Bases { get; }
 
     /// <summary>
     /// The segments that have not expired, oldest first. Two may overlap, if a write that seemed to have failed took effect
-    /// later, or after a rollback to an older release (see <see cref="SegmentOrder"/>).
+    /// later, or after a rollback to an older release (see <see cref="SegmentSorter"/>).
     /// </summary>
     public IReadOnlyList<Segment> Segments { get; }
 
@@ -107,7 +107,7 @@ internal sealed class BackupSeries
     {
         (FileNames.Changes, [_, _, var own, _, _]) => own <= number,
         (FileNames.Stopped, [var own]) => own <= number,
-        _ => BaseFile.Parse(file.Key) is not { } other || other.Number <= number,
+        _ => BaseSnapshotName.Parse(file.Key) is not { } other || other.Number <= number,
     }).ToDictionary());
 
     /// <exception cref="DamagedBackupException">The file does not exist.</exception>
@@ -161,7 +161,7 @@ internal sealed class BackupSeries
     /// Returns the record that describes a base snapshot, with the time at which the snapshot was begun; null if its info file is
     /// missing or damaged.
     /// </summary>
-    public Record? ReadInfo(BaseFile file, bool needsAccounts = false) =>
+    public Record? ReadInfo(BaseSnapshotName file, bool needsAccounts = false) =>
         TryRead(file.InfoName, record => record.Base is not null, needsAccounts);
 
     /// <summary>The last record of a kind in a file; null if there is none, or the file is missing or damaged.</summary>
@@ -194,7 +194,7 @@ internal sealed class BackupSeries
 
     private static ExpiryMarker? ParseExpiry(string name) =>
         FileNames.Parse(name) is (FileNames.Expired, [var revision, var number, var steady])
-            ? new ExpiryMarker(new BaseFile(revision, (int)number), steady)
+            ? new ExpiryMarker(new BaseSnapshotName(revision, (int)number), steady)
             : null;
 
     private static Segment? ParseSegment(string name)
@@ -258,7 +258,7 @@ internal sealed class BackupSeries
         {
             position.CompleteUntil = record.Time;
             position.Term = Math.Max(position.Term, record.Followed?.Term ?? 0);
-            position.Sample = KeySample.After(position.Sample, record.Changes?.Events ?? []);
+            position.Sample = KeySampler.After(position.Sample, record.Changes?.Events ?? []);
         }
 
         return (position, new BackupTime(position.CompleteUntil, position.CompleteUntil));

@@ -7,12 +7,12 @@ namespace Quorate.Backup.Archive;
 /// </summary>
 /// <param name="First">The first base snapshot that stays.</param>
 /// <param name="Steady">When the file was written, by the steady clock.</param>
-internal readonly record struct ExpiryMarker(BaseFile First, long Steady)
+internal readonly record struct ExpiryMarker(BaseSnapshotName First, long Steady)
 {
     /// <summary>
     /// The value of <c>First</c> if no snapshot stays, because the whole series has expired. It sorts after all real snapshots.
     /// </summary>
-    public static BaseFile Nothing { get; } = new(long.MaxValue, 0);
+    public static BaseSnapshotName Nothing { get; } = new(long.MaxValue, 0);
 
     public string Name => $"{FileNames.Expired}-{FileNames.Revision(First.Revision)}-{FileNames.Number(First.Number)}-{Steady}";
 
@@ -24,7 +24,7 @@ internal readonly record struct ExpiryMarker(BaseFile First, long Steady)
         (FileNames.Expired, [var revision, var number, _]) => IsBefore(revision, number),
         (FileNames.Stopped, [var number]) => First == Nothing || number < First.Number,
         (FileNames.Accepted, []) => First == Nothing,
-        _ => BaseFile.Parse(name) is { } file && IsBefore(file.Revision, file.Number),
+        _ => BaseSnapshotName.Parse(name) is { } file && IsBefore(file.Revision, file.Number),
     };
 
     private bool IsBefore(long revision, long number) =>

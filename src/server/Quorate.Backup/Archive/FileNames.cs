@@ -32,7 +32,7 @@ internal static partial class FileNames
         (Changes, [_, long through, ..]) => through > end,
         (Base, [long revision, ..]) => revision > end,
         _ => false,
-    } && Parse(name) is not (Changes, { Length: 2 or 5 }) && BaseFile.Parse(name) is null
+    } && Parse(name) is not (Changes, { Length: 2 or 5 }) && BaseSnapshotName.Parse(name) is null
         && !IsUnfinishedCopy(Path.GetExtension(name));
 
     public static string OfHistory(int number) => $"{History}-{number.ToString("D4", CultureInfo.InvariantCulture)}";

@@ -37,7 +37,7 @@ internal static class Readme
         IReadOnlyList<string> names = store.ListTop();
         if (!names.Contains(StoredNames.Readme))
         {
-            using NewFile file = store.Create(StoredNames.Readme);
+            using AtomicFileWriter file = store.Create(StoredNames.Readme);
             file.Write(Encoding.UTF8.GetBytes(Text));
             file.Complete();
         }
@@ -45,7 +45,7 @@ internal static class Readme
         if (names.Contains(StoredNames.OldReadme))
         {
             // Ignore a failure, so that the backup also works in a store that forbids deletions.
-            FolderFiles.TryCleanUp(() => store.Delete(StoredNames.OldReadme));
+            FolderOperations.TryCleanUp(() => store.Delete(StoredNames.OldReadme));
         }
     }
 

@@ -10,8 +10,8 @@ namespace Quorate.Backup.Archive;
 internal static class RecordFile
 {
     /// <summary>
-    /// A record above this size in bytes is read as a <c>RecordOutline</c> if its users and roles are not needed. A smaller one
-    /// is quicker to parse whole.
+    /// A record above this size in bytes is read as a <c>RecordOutlineReader</c> if its users and roles are not needed. A smaller
+    /// one is quicker to parse whole.
     /// </summary>
     private const int LargeRecord = 1 << 16;
 
@@ -51,12 +51,12 @@ internal static class RecordFile
     /// Reads all records, one at a time, and disposes the file. The checksum is compared only after the last record, so the
     /// caller must not rely on any record before the enumeration has ended.
     /// </summary>
-    /// <param name="needsAccounts">If false, a record may be only its <see cref="RecordOutline"/>.</param>
+    /// <param name="needsAccounts">If false, a record may be only its <see cref="RecordOutlineReader"/>.</param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
     /// <exception cref="BackupException">It is intact, but has a kind of record that this version does not know.</exception>
     public static IEnumerable<Record> Read(Stream file, string path, bool needsAccounts = true)
     {
-        using var content = new HashedReader(file, path);
+        using var content = new HashCheckingStream(file, path);
         var buffer = new byte[1024];
         if (!Fill(content, ref buffer, FirstLine.Length) || !buffer.AsSpan().StartsWith(FirstLine))
         {
@@ -69,7 +69,8 @@ internal static class RecordFile
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
             Record record = size switch
             {
-                > LargeRecord when !needsAccounts => RecordOutline.Read(content, size) is { } outline ? Parse(outline) : null,
+                > LargeRecord when !needsAccounts => RecordOutlineReader.Read(content, size) is { } outline ? Parse(outline)
+                    : null,
                 >= 0 when Fill(content, ref buffer, size) => Parse(buffer.AsSpan(0, size)),
                 _ => null,
             } ?? throw new DamagedBackupException(path, "it contains an invalid record");
@@ -85,7 +86,7 @@ internal static class RecordFile
 
     private static void Write(IBackupStore store, string name, Action<Stream> writeRecords)
     {
-        using NewFile file = store.Create(name);
+        using AtomicFileWriter file = store.Create(name);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         using var content = new HashedWriter(file, hash);
         content.Write(FirstLine);
@@ -134,7 +135,7 @@ internal static class RecordFile
         }
     }
 
-    private sealed class HashedWriter(NewFile file, IncrementalHash hash) : WriteOnlyStream
+    private sealed class HashedWriter(AtomicFileWriter file, IncrementalHash hash) : WriteOnlyStream
     {
         public override void Write(ReadOnlySpan<byte> buffer)
         {

@@ -18,7 +18,7 @@ internal sealed class ScratchFile : IDisposable
     private ScratchFile(string directory)
     {
         Path = System.IO.Path.Join(directory, $".etcdutl-{Guid.NewGuid():N}");
-        FolderFiles.Create(Path).Dispose();
+        FolderOperations.Create(Path).Dispose();
         try
         {
             Stream = new FileStream(Path, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete, 1 << 16);
@@ -70,7 +70,7 @@ internal sealed class ScratchFile : IDisposable
     public void Dispose()
     {
         _file.Dispose();
-        FolderFiles.TryCleanUp(Stream.Dispose);
+        FolderOperations.TryCleanUp(Stream.Dispose);
     }
 
     private IFile Open(OpenMode mode)

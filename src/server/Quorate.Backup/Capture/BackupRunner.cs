@@ -12,7 +12,7 @@ namespace Quorate.Backup.Capture;
 /// new one when it is not.
 /// </summary>
 /// <param name="store">Claimed with <see cref="BackupCatalog.Claim"/>.</param>
-internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options, RunReport report)
+internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options, BackupReporter report)
 {
     private readonly FailureLog _failures = new(report);
     private OpenSeries? _open;
@@ -29,7 +29,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     public async Task RunAsync(CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
-        var run = new RunContext(store, options, report, new BackupClock(options.Time, catalog));
+        var run = new BackupRunContext(store, options, report, new BackupClock(options.Time, catalog));
         ReportState(catalog);
         DeleteLeftovers(catalog);
         await using (run.Retention.ConfigureAwait(false))
@@ -52,7 +52,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         }
     }
 
-    private async Task FollowInTurnAsync(RunContext run, CancellationToken cancellation)
+    private async Task FollowInTurnAsync(BackupRunContext run, CancellationToken cancellation)
     {
         TimeSpan pause = RetryPause.First;
         for (int member = 0; !cancellation.IsCancellationRequested; member = (member + 1) % options.Sources.Count)
@@ -103,7 +103,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         }
     }
 
-    private async Task FollowAsync(RunContext run, int member, CancellationToken cancellation)
+    private async Task FollowAsync(BackupRunContext run, int member, CancellationToken cancellation)
     {
         await using var source = new SourceMember(options.Sources[member]);
         await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
@@ -130,7 +130,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     /// Opens the newest series if the cluster continues it. Otherwise it begins a new series in the store and returns null, and
     /// the caller calls it again to open that one.
     /// </summary>
-    private async Task<OpenSeries?> OpenOrBeginAsync(RunContext run, SourceMember source, CancellationToken cancellation)
+    private async Task<OpenSeries?> OpenOrBeginAsync(BackupRunContext run, SourceMember source, CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
         BackupSeries? series = catalog.Histories.LastOrDefault();
@@ -151,7 +151,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     }
 
     /// <summary>Follows the cluster until something fails. Returns only if the cluster does not continue the series.</summary>
-    private async Task ContinueAsync(RunContext run, int member, SourceMember source, OpenSeries series,
+    private async Task ContinueAsync(BackupRunContext run, int member, SourceMember source, OpenSeries series,
         CancellationToken cancellation)
     {
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
@@ -171,7 +171,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
 
         BackupTime now = run.Clock.Now;
         using var writer = new SegmentWriter(store, series.Head, end, series.Number, now);
-        await using var jobs = new LongJobs(run, member, series, writer, head.Revision);
+        await using var jobs = new SnapshotJobRunner(run, member, series, writer, head.Revision);
         _failures.Reset();
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),

@@ -9,8 +9,8 @@ namespace Quorate.Backup.Capture;
 /// <summary>
 /// Watches one member, and appends the changes that it reports to a series, until something fails or the backup is cancelled.
 /// </summary>
-internal sealed class ChangeFollower(RunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
-    LongJobs jobs, LagTracker backlog)
+internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
+    SnapshotJobRunner jobs, LagTracker backlog)
 {
     /// <summary>
     /// If nothing changes, an empty segment is still saved after this many save intervals. It records that the backup was

@@ -1,7 +1,7 @@
 namespace Quorate.Backup.Capture;
 
 /// <summary>Counts every failed attempt, but logs a lasting failure only once.</summary>
-internal sealed class FailureLog(RunReport report)
+internal sealed class FailureLog(BackupReporter report)
 {
     private string _last = "";
 

@@ -7,7 +7,7 @@ namespace Quorate.Backup.Capture;
 /// The series that a backup appends to, including queued segments. It is kept in memory, so that the backup can move to another
 /// member while the store is unavailable.
 /// </summary>
-internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position end, RunReport report)
+internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position end, BackupReporter report)
 {
     private readonly Lock _gate = new();
     private long _savedUntil = end.CompleteUntil;
@@ -56,7 +56,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
         }
     }
 
-    public void NoteSaved(BaseFile file, BackupTime begun)
+    public void NoteSaved(BaseSnapshotName file, BackupTime begun)
     {
         lock (_gate)
         {
@@ -67,7 +67,7 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
         }
     }
 
-    private static SavedBase Describe(BackupSeries stored, BaseFile file) =>
+    private static SavedBase Describe(BackupSeries stored, BaseSnapshotName file) =>
         new(file, stored.ReadInfo(file) is { } info ? BackupTime.Of(info) : null);
 
     /// <summary>
@@ -84,5 +84,5 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     }
 
     /// <param name="Begun">When the snapshot was begun; null if its info file is missing or damaged.</param>
-    public sealed record SavedBase(BaseFile File, BackupTime? Begun);
+    public sealed record SavedBase(BaseSnapshotName File, BackupTime? Begun);
 }

@@ -15,7 +15,7 @@ namespace Quorate.Backup.Capture;
 /// back intact.
 /// </remarks>
 /// <param name="keep">How far back every moment can be restored; null for without end.</param>
-internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, RunReport report) : IAsyncDisposable
+internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, BackupReporter report) : IAsyncDisposable
 {
     /// <summary>
     /// The longest time in milliseconds for which files stay after their <see cref="ExpiryMarker"/> was written. A copy or a
@@ -27,8 +27,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
     private readonly long _keep = (long)(keep?.TotalMilliseconds ?? 0);
     private readonly Lock _starting = new();
-    private readonly ConcurrentDictionary<(string History, BaseFile File), bool> _damaged = [];
-    private readonly Dictionary<(string History, BaseFile File), long> _intactAt = [];
+    private readonly ConcurrentDictionary<(string History, BaseSnapshotName File), bool> _damaged = [];
+    private readonly Dictionary<(string History, BaseSnapshotName File), long> _intactAt = [];
     private Task _running = Task.CompletedTask;
     private long _due;
     private volatile bool _isEnded;
@@ -58,7 +58,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
     }
 
-    public bool HasFoundDamaged(string series, BaseFile file) => _damaged.ContainsKey((series, file));
+    public bool HasFoundDamaged(string series, BaseSnapshotName file) => _damaged.ContainsKey((series, file));
 
     /// <summary>
     /// Deletes the expired files whose grace period has passed, and then writes expiry markers for the files that are no longer
@@ -111,7 +111,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     /// <c>ExpiryMarker.Nothing</c> if the whole series may go. Then come the snapshots that were saved by the steady time
     /// <c>limit</c>, newest first.
     /// </summary>
-    private static IEnumerable<BaseFile> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
+    private static IEnumerable<BaseSnapshotName> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
     {
         bool isReplaced = catalog.IsReplaced(series);
         bool mayBeUseless = series.Bases.Count == 0 && series != catalog.Histories[^1];
@@ -124,7 +124,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         // Skip a snapshot that version 0.2.0 took after a rollback. It has no segment number, so the numbered segments that
         // expired before it would appear to be lost.
         long numbered = series.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
-        foreach (BaseFile file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
+        foreach (BaseSnapshotName file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
         {
             if (series.ReadInfo(file) is { } info && Math.Max(BackupTime.Of(info).Steady, info.Base.Saved) <= limit)
             {
@@ -172,7 +172,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     }
 
     /// <exception cref="OperationCanceledException">The backup is ending.</exception>
-    private bool IsIntact(BackupSeries series, BaseFile file)
+    private bool IsIntact(BackupSeries series, BaseSnapshotName file)
     {
         if (HasFoundDamaged(series.Name, file))
         {
@@ -188,7 +188,7 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
 
         try
         {
-            using var content = new HashedReader(series.Open(file.Name), series.PathOf(file.Name));
+            using var content = new HashCheckingStream(series.Open(file.Name), series.PathOf(file.Name));
             var part = new byte[1 << 16];
             while (!_isEnded)
             {

@@ -7,7 +7,7 @@ namespace Quorate.Backup.Capture;
 /// Writes segments to the store in order, and retries each until it is durable. Meanwhile the backup keeps following the
 /// cluster, which may compact the changes, or be lost, before the store is back.
 /// </summary>
-internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options, RunReport report, Retention retention)
+internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options, BackupReporter report, Retention retention)
 {
     /// <summary>
     /// The limit of the queue in bytes while the store works, so that a backup that is catching up needs little memory. While the

@@ -125,7 +125,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         bool wasClockSet = WasClockSet(now);
         Append(new Record { Position = position }, now);
         var segment = new Segment(_after, Revision, ++_number, _from.Wall, _last.Wall);
-        Stream records = _records is MemoryStream held ? new NativeCopy(held.GetBuffer().AsSpan(0, (int)held.Length)) : _records;
+        Stream records = _records is MemoryStream held ? new NativeMemoryStream(held.GetBuffer().AsSpan(0, (int)held.Length))
+            : _records;
         var closed = new ClosedSegment(segment, position.Clone(), _changes, records, _overflow);
         (_after, _changes, _wholeLength) = (Revision, 0, 0);
 
@@ -160,7 +161,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     private void Write(ArraySegment<Event> events, BackupTime now, long notBefore)
     {
         Append(new Record { Changes = new Changes { Events = { events }, NotBefore = notBefore } }, now);
-        _sample = KeySample.After(IsWhole ? position.Sample : _sample, events);
+        _sample = KeySampler.After(IsWhole ? position.Sample : _sample, events);
         _partialChanges += events.Count;
     }
 

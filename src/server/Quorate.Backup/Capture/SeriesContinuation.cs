@@ -97,9 +97,9 @@ internal sealed record SeriesContinuation(Position? Position, string Reason = ""
             {
                 // Files of the old format record no sample, and this series has no change after its snapshot from which to
                 // compute one. So take the sample from the snapshot itself.
-                using var file = ScratchFile.Create(series.Store, SnapshotContent.SizeOf(series, newest));
-                SnapshotContent.Copy(series, newest, file.Stream, (_, _, _) => { });
-                position.Sample = SnapshotContent.Read(file, series.PathOf(newest.Name)).Sample;
+                using var file = ScratchFile.Create(series.Store, SnapshotSummary.SizeOf(series, newest));
+                SnapshotSummary.Copy(series, newest, file.Stream, (_, _, _) => { });
+                position.Sample = SnapshotSummary.Read(file, series.PathOf(newest.Name)).Sample;
             }
         }
 

@@ -14,7 +14,7 @@ namespace Quorate.Backup.Capture;
 /// The rows of the snapshot's users and roles. Null if those changed while the snapshot began, because they might then not match
 /// <c>AuthAndMembers</c>.
 /// </param>
-internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Content, BackupTime Begun,
+internal sealed record SnapshotDownload(ScratchFile File, SnapshotSummary Content, BackupTime Begun,
     AuthAndMembers AuthAndMembers, ScratchFile? AccountRows) : IDisposable
 {
     /// <param name="known">What was last read of users and roles.</param>
@@ -50,7 +50,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
             CheckHash(file.Stream, name, progress, cancellation);
             bool isSame = AuthAndMembersText.AccountsDigest(before) == AuthAndMembersText.AccountsDigest(after);
             rows = isSame ? ScratchFile.Create(store, 0) : null;
-            return new SnapshotDownload(file, SnapshotContent.Read(file, name, rows?.Stream), begun, before, rows);
+            return new SnapshotDownload(file, SnapshotSummary.Read(file, name, rows?.Stream), begun, before, rows);
         }
         catch
         {
@@ -61,7 +61,7 @@ internal sealed record SnapshotDownload(ScratchFile File, SnapshotContent Conten
     }
 
     /// <summary>Writes the whole snapshot into the store.</summary>
-    public void CopyTo(NewFile target, ProgressCallback progress, CancellationToken cancellation) =>
+    public void CopyTo(AtomicFileWriter target, ProgressCallback progress, CancellationToken cancellation) =>
         Read(File.Stream, File.Stream.Length, "saving the base snapshot", target.Write, progress, cancellation);
 
     public void Dispose()

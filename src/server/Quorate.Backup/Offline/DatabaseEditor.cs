@@ -82,7 +82,7 @@ internal sealed class DatabaseEditor(string directory, TimeSpan timeout, EtcdLog
             return $"cannot create migration plan: version \"{higher}.0\" is not supported";
         }
 
-        return target < current ? DowngradeCheck.FindObstacle(directory, target) : null;
+        return target < current ? WalDowngradeCheck.FindObstacle(directory, target) : null;
     }
 
     /// <summary>Whether a database of this etcd version records its storage version. Those before 3.6 do not.</summary>

@@ -13,7 +13,7 @@ namespace Quorate.Backup.Recovery;
 /// <summary>Makes a new cluster of one member from the most complete directory of a cluster that has lost its quorum.</summary>
 internal static class QuorumRecovery
 {
-    /// <param name="answering">The result of <see cref="PeerCheck"/>.</param>
+    /// <param name="answering">The result of <see cref="RunningPeerFinder"/>.</param>
     /// <exception cref="BackupException">A member of the old cluster may still run.</exception>
     public static void CheckStopped(SurvivingMembers survivors, IReadOnlyList<string> answering)
     {

@@ -72,15 +72,15 @@ internal static class BackupRestore
         ProgressCallback progress)
     {
         BackupSeries series = catalog.Find(FileNames.OfHistory(plan.History)).Until(plan.LastSegment);
-        BaseFile? chosen = plan.BaseRevision == 0 ? null : new BaseFile(plan.BaseRevision, plan.BaseSegment);
+        BaseSnapshotName? chosen = plan.BaseRevision == 0 ? null : new BaseSnapshotName(plan.BaseRevision, plan.BaseSegment);
         var point = new RestorePoint(series, plan.Revision, plan.Steady, []);
         string path = $"{target.SnapshotDirectory}/db";
         LocalFileSystem.Instance.CreateDurableDirectory(target.SnapshotDirectory);
         var notes = new List<string>();
-        BaseFile start;
-        using (FileStream file = FolderFiles.Create(path))
+        BaseSnapshotName start;
+        using (FileStream file = FolderOperations.Create(path))
         {
-            start = BaseChoice.Copy(point, chosen, file, notes, progress);
+            start = BaseSnapshotPicker.Copy(point, chosen, file, notes, progress);
         }
 
         var metadata = new MetadataReplay(point, series.ReadInfo(start, needsAccounts: true));
@@ -103,7 +103,7 @@ internal static class BackupRestore
             if (plan.RaisedRevision > 0)
             {
                 progress("removing old revisions");
-                ObsoleteRows.Delete(backend);
+                ObsoleteRowPruner.Delete(backend);
                 backend.Defragment();
             }
             else
@@ -113,7 +113,7 @@ internal static class BackupRestore
             }
 
             using BoltReadTransaction transaction = backend.BeginCopy();
-            lastRow = SnapshotContent.LastRow(transaction);
+            lastRow = SnapshotSummary.LastRow(transaction);
         }
 
         progress("making the member's files");

@@ -35,7 +35,7 @@ internal sealed class ChangeReplay
     /// <param name="keptFrom">The first revision whose rows are all kept; 0 to delete nothing.</param>
     /// <param name="metadata">Gets the other records; null if only keys matter.</param>
     /// <exception cref="DamagedBackupException">The changes cannot be read, or one is missing.</exception>
-    public static ChangeReplay Run(BackupSeries series, BaseFile start, long to, long keptFrom, Backend backend,
+    public static ChangeReplay Run(BackupSeries series, BaseSnapshotName start, long to, long keptFrom, Backend backend,
         MetadataReplay? metadata, ProgressCallback progress)
     {
         var replay = new ChangeReplay(backend, start.Revision, to, keptFrom);
@@ -135,7 +135,7 @@ internal sealed class ChangeReplay
             (_rows, _bytes) = (0, 0);
             if (_revision < _keptFrom && _backend.DataSize > _prunedSize + (_prunedSize / 2))
             {
-                ObsoleteRows.Delete(_backend);
+                ObsoleteRowPruner.Delete(_backend);
                 _prunedSize = _backend.DataSize;
             }
         }

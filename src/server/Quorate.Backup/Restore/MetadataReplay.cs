@@ -145,7 +145,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         List<string> notes = [.. WriteLeases(backend, leaseSeconds)];
         if (_copy is not null)
         {
-            foreach (byte[] bucket in SnapshotContent.AccountBuckets)
+            foreach (byte[] bucket in SnapshotSummary.AccountBuckets)
             {
                 foreach ((byte[] key, _) in backend.ReadAll(bucket))
                 {

@@ -27,7 +27,7 @@ internal sealed record RestorePoint(BackupSeries History, long Revision, long St
 
         RestorePoint point = request switch
         {
-            { Time: { } time } => MomentSearch.Find(catalog, histories, time.ToUnixTimeMilliseconds()),
+            { Time: { } time } => PointInTimeSearch.Find(catalog, histories, time.ToUnixTimeMilliseconds()),
             { Revision: not 0 } => FindRevision(catalog, histories, request.Revision),
             _ => FindLatest(catalog, histories),
         };

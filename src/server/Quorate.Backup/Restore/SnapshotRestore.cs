@@ -48,7 +48,7 @@ internal static class SnapshotRestore
     {
         using Backend backend = Backend.Open(LocalFileSystem.Instance, database);
         using BoltReadTransaction transaction = backend.BeginCopy();
-        long revision = SnapshotContent.LastRow(transaction), most = HighestRevision - revision;
+        long revision = SnapshotSummary.LastRow(transaction), most = HighestRevision - revision;
         return bump <= most ? RestoredTerm.OfSnapshot(backend.ConsistentTerm, revision, bump)
             : throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
     }

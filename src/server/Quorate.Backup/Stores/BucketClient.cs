@@ -50,7 +50,7 @@ internal sealed class BucketClient : IDisposable
         }
 
         (Name, Prefix, Options) = (parts[0], string.Concat(parts.Skip(1).Select(part => $"{part}/")), options);
-        (Client, _credentials) = S3Clients.Create(options);
+        (Client, _credentials) = S3ClientFactory.Create(options);
     }
 
     public string Name { get; }

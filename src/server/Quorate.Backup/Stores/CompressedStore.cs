@@ -19,13 +19,13 @@ internal sealed class CompressedStore(IBackupStore inner, bool compresses) : IBa
 
     public IDisposable Claim() => inner.Claim();
 
-    public NewFile Create(string name)
+    public AtomicFileWriter Create(string name)
     {
         bool isCompressed = compresses && !StoredNames.IsReadme(name);
         using Stream? otherKind = StoredNames.TryOpen(inner, isCompressed ? name : name + Suffix);
         if (otherKind is not null)
         {
-            throw NewFile.NameIsTaken(inner.PathOf(name));
+            throw AtomicFileWriter.NameIsTaken(inner.PathOf(name));
         }
 
         return isCompressed ? new GzipWriter(inner.Create(name + Suffix)) : inner.Create(name);

@@ -69,7 +69,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         }
     }
 
-    public NewFile Create(string name) => key is null || StoredNames.IsReadme(name)
+    public AtomicFileWriter Create(string name) => key is null || StoredNames.IsReadme(name)
         ? inner.Create(name)
         : new EncryptingWriter(inner.Create(name + Suffix), key, name);
 

@@ -1,15 +1,15 @@
 namespace Quorate.Backup.Stores;
 
 /// <summary>Encrypts a new file in the format of <see cref="FileCipher"/>.</summary>
-internal sealed class EncryptingWriter : NewFile
+internal sealed class EncryptingWriter : AtomicFileWriter
 {
-    private readonly NewFile _file;
+    private readonly AtomicFileWriter _file;
     private readonly FileCipher _cipher;
     private readonly byte[] _chunk = new byte[FileCipher.ChunkLength + FileCipher.TagLength];
     private byte[] _unwrittenHeader;
     private int _length;
 
-    public EncryptingWriter(NewFile file, EncryptionKey key, string name)
+    public EncryptingWriter(AtomicFileWriter file, EncryptionKey key, string name)
     {
         (_file, _unwrittenHeader) = (file, FileCipher.NewHeader(key));
         _cipher = new FileCipher(key, _unwrittenHeader, name);

@@ -31,7 +31,7 @@ internal static class FileExtraction
         try
         {
             long length;
-            using (FileStream file = FolderFiles.Create(unfinished))
+            using (FileStream file = FolderOperations.Create(unfinished))
             {
                 source.CopyTo(file);
                 FileSync.Run(file);
@@ -39,12 +39,12 @@ internal static class FileExtraction
             }
 
             File.Move(unfinished, output, overwrite: false);
-            FolderFiles.SyncNames(Path.GetDirectoryName(Path.GetFullPath(output))!);
+            FolderOperations.SyncNames(Path.GetDirectoryName(Path.GetFullPath(output))!);
             return length;
         }
         finally
         {
-            FolderFiles.TryCleanUp(() => File.Delete(unfinished));
+            FolderOperations.TryCleanUp(() => File.Delete(unfinished));
         }
     }
 }

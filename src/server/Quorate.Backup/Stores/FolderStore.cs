@@ -8,13 +8,13 @@ internal sealed class FolderStore(string path) : IBackupStore
 {
     /// <summary>Keeps a directory from being removed as empty while a file is moved into it.</summary>
     private readonly Lock _directories = new();
-    private FolderClaim? _claim;
+    private FolderWriterLock? _claim;
 
     public string Location => path;
 
     public string? ScratchFolder => path;
 
-    private FolderClaim Claimed => _claim ?? throw new InvalidOperationException($"{path} was not claimed");
+    private FolderWriterLock Claimed => _claim ?? throw new InvalidOperationException($"{path} was not claimed");
 
     public IReadOnlyList<StoredFile> List(string prefix)
     {
@@ -56,11 +56,11 @@ internal sealed class FolderStore(string path) : IBackupStore
         }
     }
 
-    public IDisposable Claim() => _claim = FolderClaim.Take(path, released: () => _claim = null);
+    public IDisposable Claim() => _claim = FolderWriterLock.Take(path, released: () => _claim = null);
 
-    public NewFile Create(string name)
+    public AtomicFileWriter Create(string name)
     {
-        FolderClaim claim = Claimed;
+        FolderWriterLock claim = Claimed;
         claim.Check();
         return new UnfinishedFile(this, Path.Join(claim.UnfinishedDirectory, Path.GetRandomFileName()), Path.Join(path, name));
     }
@@ -77,7 +77,7 @@ internal sealed class FolderStore(string path) : IBackupStore
         // Sync after each deletion. Retention deletes files in a safe order, and a crash must not bring back an earlier one while
         // a later one stays deleted.
         LocalFileSystem.Instance.Delete(file);
-        FolderFiles.SyncNames(directory);
+        FolderOperations.SyncNames(directory);
         lock (_directories)
         {
             if (name.Contains('/') && !Directory.EnumerateFileSystemEntries(directory).Any())
@@ -89,7 +89,7 @@ internal sealed class FolderStore(string path) : IBackupStore
 
     public void Dispose() => _claim?.Dispose();
 
-    private static bool IsHidden(string name) => name == "lost+found" || FolderClaim.Owns(name);
+    private static bool IsHidden(string name) => name == "lost+found" || FolderWriterLock.Owns(name);
 
     /// <param name="directory">Empty, or a relative name that ends with '/'.</param>
     private void Collect(string directory, string prefix, List<StoredFile> files)
@@ -129,19 +129,19 @@ internal sealed class FolderStore(string path) : IBackupStore
             Claimed.Check();
             if (File.Exists(target))
             {
-                throw NewFile.NameIsTaken(target);
+                throw AtomicFileWriter.NameIsTaken(target);
             }
 
-            FolderFiles.CreateDirectory(directory);
+            FolderOperations.CreateDirectory(directory);
             File.Move(unfinished, target, overwrite: false);
         }
 
-        FolderFiles.SyncNames(directory);
+        FolderOperations.SyncNames(directory);
     }
 
-    private sealed class UnfinishedFile(FolderStore store, string unfinished, string target) : NewFile
+    private sealed class UnfinishedFile(FolderStore store, string unfinished, string target) : AtomicFileWriter
     {
-        private readonly FileStream _file = FolderFiles.Create(unfinished);
+        private readonly FileStream _file = FolderOperations.Create(unfinished);
 
         public override void Write(ReadOnlySpan<byte> buffer) => _file.Write(buffer);
 
@@ -154,8 +154,8 @@ internal sealed class FolderStore(string path) : IBackupStore
 
         protected override void Dispose(bool disposing)
         {
-            FolderFiles.TryCleanUp(_file.Dispose);
-            FolderFiles.TryCleanUp(() => File.Delete(unfinished));
+            FolderOperations.TryCleanUp(_file.Dispose);
+            FolderOperations.TryCleanUp(() => File.Delete(unfinished));
             base.Dispose(disposing);
         }
     }

@@ -4,16 +4,16 @@ using System.Security.Cryptography;
 namespace Quorate.Backup.Stores;
 
 /// <summary>Compresses a new file, and ends it with a <see cref="GzipTrailer"/>.</summary>
-internal sealed class GzipWriter : NewFile
+internal sealed class GzipWriter : AtomicFileWriter
 {
     /// <summary>The fastest level that adapts its codes to the data; level 1 makes random data larger.</summary>
     private const int Level = 2;
 
-    private readonly NewFile _file;
+    private readonly AtomicFileWriter _file;
     private readonly HashedOutput _output;
     private readonly GZipStream _gzip;
 
-    public GzipWriter(NewFile file)
+    public GzipWriter(AtomicFileWriter file)
     {
         (_file, _output) = (file, new HashedOutput(file));
         _gzip = new GZipStream(_output, new ZLibCompressionOptions { CompressionLevel = Level }, leaveOpen: true);

@@ -47,7 +47,7 @@ internal interface IBackupStore : IDisposable
     /// Starts writing a new file, which appears in the store only when it is completed. The name is needed now, because a
     /// multipart upload and the encryption both depend on it.
     /// </summary>
-    NewFile Create(string name);
+    AtomicFileWriter Create(string name);
 
     /// <summary>Deletes a file, if it is there.</summary>
     void Delete(string name);

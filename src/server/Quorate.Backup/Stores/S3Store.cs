@@ -7,7 +7,7 @@ internal sealed class S3Store : IBackupStore
 {
     private readonly BucketClient _bucket;
     private readonly S3OpenUploads _uploads;
-    private S3Claim? _claim;
+    private S3WriterLock? _claim;
 
     /// <exception cref="BackupException">The location or a setting is wrong.</exception>
     public S3Store(string location, S3Options options)
@@ -18,7 +18,7 @@ internal sealed class S3Store : IBackupStore
 
     public string Location => _bucket.Location;
 
-    private S3Claim Claimed => _claim ?? throw new InvalidOperationException($"{Location} was not claimed");
+    private S3WriterLock Claimed => _claim ?? throw new InvalidOperationException($"{Location} was not claimed");
 
     public IReadOnlyList<StoredFile> List(string prefix) => List(prefix, delimiter: null);
 
@@ -30,12 +30,12 @@ internal sealed class S3Store : IBackupStore
 
     public IDisposable Claim()
     {
-        _claim = new S3Claim(_bucket, released: () => _claim = null);
+        _claim = new S3WriterLock(_bucket, released: () => _claim = null);
         _uploads.AbortAbandoned();
         return _claim;
     }
 
-    public NewFile Create(string name) => new S3Upload(_bucket, Claimed, _uploads, name);
+    public AtomicFileWriter Create(string name) => new S3Upload(_bucket, Claimed, _uploads, name);
 
     public void Delete(string name)
     {
@@ -82,7 +82,7 @@ internal sealed class S3Store : IBackupStore
 
         // Leave out lock files, including those of a backup folder that was copied here. Remove duplicates, because some services
         // repeat a name on the next page.
-        return [.. files.Where(file => file.Name != S3Claim.Name && !FolderClaim.Owns(file.Name))
+        return [.. files.Where(file => file.Name != S3WriterLock.Name && !FolderWriterLock.Owns(file.Name))
             .DistinctBy(file => file.Name).OrderBy(file => file.Name, StringComparer.Ordinal)];
     }
 }

@@ -3,7 +3,7 @@ using Amazon.S3.Model;
 namespace Quorate.Backup.Stores;
 
 /// <summary>Writes an object: a small one in one request, a large one in parts. One part is held in memory.</summary>
-internal sealed class S3Upload(BucketClient bucket, S3Claim claim, S3OpenUploads open, string name) : NewFile
+internal sealed class S3Upload(BucketClient bucket, S3WriterLock claim, S3OpenUploads open, string name) : AtomicFileWriter
 {
     /// <summary>
     /// The metadata header that stores a random id of the upload. After a lost response, it shows whether the existing object is

@@ -54,7 +54,7 @@ internal sealed class SeriesCheck
         return check;
     }
 
-    private static bool IsOfRecords(string name) => BaseFile.Parse(name) is not null
+    private static bool IsOfRecords(string name) => BaseSnapshotName.Parse(name) is not null
         || FileNames.Parse(name).Word is FileNames.Changes or FileNames.Stopped or FileNames.Expired or FileNames.Accepted;
 
     private void Try(Action check)
@@ -77,7 +77,8 @@ internal sealed class SeriesCheck
         }
 
         // Only the segments from the first base snapshot on are needed.
-        BaseFile first = _series.Bases is [var oldest, ..] ? oldest : new BaseFile(long.MaxValue, _series.LastNumber);
+        BaseSnapshotName first = _series.Bases is [var oldest, ..] ? oldest
+            : new BaseSnapshotName(long.MaxValue, _series.LastNumber);
         (long revision, int number) = (first.Revision, Math.Max(first.Number - 1, 0));
         long total = _series.Segments.Sum(segment => _series.Files[segment.Name]), done = 0;
         foreach ((Segment segment, IEnumerable<Record> records) in _series.Read(_series.Segments))
@@ -129,15 +130,15 @@ internal sealed class SeriesCheck
 
     private void CheckBase(int index)
     {
-        BaseFile file = _series.Bases[index];
+        BaseSnapshotName file = _series.Bases[index];
         string path = _series.PathOf(file.Name);
         if (!_series.Files.ContainsKey(file.InfoName))
         {
             _faults.Add($"{_series.PathOf(file.InfoName)} is missing: when the snapshot was taken is unknown");
         }
 
-        using var scratch = ScratchFile.Create(_series.Store, SnapshotContent.SizeOf(_series, file));
-        SnapshotContent.Copy(_series, file, scratch.Stream, _progress);
+        using var scratch = ScratchFile.Create(_series.Store, SnapshotSummary.SizeOf(_series, file));
+        SnapshotSummary.Copy(_series, file, scratch.Stream, _progress);
         _progress($"checking {file.Name}");
         try
         {
@@ -145,8 +146,8 @@ internal sealed class SeriesCheck
             long compacted;
             using (BoltReadTransaction transaction = backend.BeginCopy())
             {
-                long found = SnapshotContent.Read(transaction, path).Revision;
-                compacted = found == file.Revision ? SnapshotContent.Compacted(transaction)
+                long found = SnapshotSummary.Read(transaction, path).Revision;
+                compacted = found == file.Revision ? SnapshotSummary.Compacted(transaction)
                     : throw new DamagedBackupException(path, $"it has revision {found}");
             }
 
@@ -166,7 +167,7 @@ internal sealed class SeriesCheck
         }
     }
 
-    private void Compare(BaseFile file, Backend backend, ClusterHash expected)
+    private void Compare(BaseSnapshotName file, Backend backend, ClusterHash expected)
     {
         try
         {
@@ -180,7 +181,7 @@ internal sealed class SeriesCheck
 
         _progress($"computing the hash of revision {expected.Revision}");
         using BoltReadTransaction transaction = backend.BeginCopy();
-        uint? hash = StoreHash.Compute(transaction.Bucket(Buckets.Key)!, expected);
+        uint? hash = HashKvCalculator.Compute(transaction.Bucket(Buckets.Key)!, expected);
         if (hash == expected.Hash)
         {
             MatchedRevision = expected.Revision;

@@ -44,7 +44,7 @@ internal sealed class AccountFinder(Accounts accounts)
     /// Called with 1 when a call begins to wait for admission, and with -1 afterwards; may be null.
     /// </param>
     public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null,
-        ClientFootprint? footprint = null)
+        ConnectionHeapBytes? footprint = null)
     {
         Account? certified = certificate is null
             ? null
@@ -54,7 +54,7 @@ internal sealed class AccountFinder(Accounts accounts)
     }
 
     /// <summary>Returns what a request that ASP.NET handles is charged to.</summary>
-    public ConnectionCharges ChargesOf(HttpContext http)
+    public ConnectionCallMemory ChargesOf(HttpContext http)
     {
         string? token = null;
         foreach (string name in TokenHeaders)
@@ -67,7 +67,7 @@ internal sealed class AccountFinder(Accounts accounts)
 
     private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
         http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null,
-        http.Features.Get<ClientFootprint>());
+        http.Features.Get<ConnectionHeapBytes>());
 
     private ConnectionAccounts Track(ConnectionAccounts connection, IConnectionCompleteFeature? end)
     {

@@ -10,10 +10,10 @@ namespace Quorate.Http.Callers;
 /// <param name="caller">Who makes the calls that have no valid token.</param>
 internal sealed class ConnectionAccounts(AccountFinder finder, Account? certified, Action<int>? countWaiting, Caller caller)
 {
-    private readonly ConnectionCharges _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting, caller);
-    private readonly ConnectionCharges? _anonymous =
+    private readonly ConnectionCallMemory _own = (certified ?? finder.Accounts.Create()).StartCharges(countWaiting, caller);
+    private readonly ConnectionCallMemory? _anonymous =
         certified is null ? finder.Anonymous.StartCharges(countWaiting, caller) : null;
-    private readonly Dictionary<string, ConnectionCharges> _users = [];
+    private readonly Dictionary<string, ConnectionCallMemory> _users = [];
 
     /// <summary>
     /// The latest valid token with its charges. It is cached because most connections use the same token for many calls.
@@ -29,11 +29,11 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
     /// </summary>
     public Caller Caller => _latest?.Charges.Caller ?? _own.Caller;
 
-    private ConnectionCharges WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
+    private ConnectionCallMemory WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
 
     /// <summary>Returns what a call is charged to.</summary>
     /// <param name="token">The value of the call's token header; null if it has none.</param>
-    public ConnectionCharges ChargesOf(string? token)
+    public ConnectionCallMemory ChargesOf(string? token)
     {
         if (token is null)
         {
@@ -52,7 +52,7 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
 
         lock (_users)
         {
-            if (!_users.TryGetValue(user, out ConnectionCharges? charges))
+            if (!_users.TryGetValue(user, out ConnectionCallMemory? charges))
             {
                 _users[user] = charges = finder.Accounts.Of(user).StartCharges(countWaiting, caller.As(user));
             }
@@ -62,5 +62,5 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
         }
     }
 
-    private sealed record Login(string Token, ConnectionCharges Charges);
+    private sealed record Login(string Token, ConnectionCallMemory Charges);
 }

@@ -122,12 +122,12 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
 
     private void AddLoggers(ILoggingBuilder logging, bool hasTls)
     {
-        logging.AddProvider(new KestrelErrors(supervisor)).AddFilter<KestrelErrors>((category, _) =>
-            category?.StartsWith(KestrelErrors.Category, StringComparison.Ordinal) == true);
+        logging.AddProvider(new KestrelErrorReporter(supervisor)).AddFilter<KestrelErrorReporter>((category, _) =>
+            category?.StartsWith(KestrelErrorReporter.Category, StringComparison.Ordinal) == true);
         if (hasTls)
         {
-            logging.AddProvider(new HandshakeLog()).AddFilter<HandshakeLog>((category, _) =>
-                category?.StartsWith(HandshakeLog.Category, StringComparison.Ordinal) == true);
+            logging.AddProvider(new HandshakeErrorCapture()).AddFilter<HandshakeErrorCapture>((category, _) =>
+                category?.StartsWith(HandshakeErrorCapture.Category, StringComparison.Ordinal) == true);
         }
     }
 
@@ -145,7 +145,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
         ClientLimit.Memory.HasTls |= hasTls;
         var connections = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions { MaxReadBufferSize = ReadAhead },
             services.GetRequiredService<ILogger<SocketConnectionContextFactory>>());
-        var split = new SplitListenerFactory(sockets, connections, ClientLimit, supervisor, givesSockets,
+        var split = new SharedPortListenerFactory(sockets, connections, ClientLimit, supervisor, givesSockets,
             borrows: kind == ListenerKind.Interim);
         return new SupervisedListenerFactory(split, limit: null, supervisor, TimeProvider.System);
     }
@@ -206,13 +206,13 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
                     PortProtocol.Http2 => HttpProtocols.Http2,
                     _ => ProtocolsWithTls(kind),
                 };
-                endpoint.Use(ConnectionGroup.Unwrap);
+                endpoint.Use(Http2ConnectionGroup.Unwrap);
                 endpoint.Use(next => connection =>
                 {
                     connection.RemoteEndPoint = BoundSockets.Plain(connection.RemoteEndPoint);
                     if (kind == ListenerKind.Peer || (side == PortProtocol.Tls && takeHttp2 is not null))
                     {
-                        DirectOutput.Install(connection);
+                        DirectSocketWriter.Install(connection);
                     }
 
                     return kind == ListenerKind.Interim && side == PortProtocol.Http2
@@ -233,7 +233,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
 
             if (IsForClients(kind))
             {
-                kestrel.Listen(new SplitEndPoint(place, side, sides), Configure);
+                kestrel.Listen(new SharedPortEndPoint(place, side, sides), Configure);
             }
             else if (place is UnixDomainSocketEndPoint)
             {

@@ -8,7 +8,7 @@ namespace Quorate.Http.Http2;
 /// clients answer pings late, so the time to wait for it is in proportion to the amount of unconfirmed data. The caller must hold
 /// the connection's lock.
 /// </summary>
-internal sealed class DeliveryTracker(FrameBuffer writer)
+internal sealed class DeliveryTracker(OutgoingFrameBuffer writer)
 {
     /// <summary>
     /// With fewer unconfirmed bytes than this, the server does not wait, because they normally fit into the client's socket

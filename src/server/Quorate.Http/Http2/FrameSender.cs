@@ -32,7 +32,7 @@ internal sealed class FrameSender
     private const int BytesInARow = 128 * 1024;
 
     private readonly Lock _gate;
-    private readonly FrameBuffer _writer;
+    private readonly OutgoingFrameBuffer _writer;
     private readonly ResponseScheduler _scheduler;
     private readonly IByteChannel _channel;
     private readonly ConnectionContext _context;
@@ -45,7 +45,7 @@ internal sealed class FrameSender
     private volatile bool _isBroken;
     private TaskCompletionSource? _sent;
 
-    public FrameSender(Lock gate, FrameBuffer writer, ResponseScheduler scheduler, IByteChannel channel,
+    public FrameSender(Lock gate, OutgoingFrameBuffer writer, ResponseScheduler scheduler, IByteChannel channel,
         ConnectionContext context, Account account)
     {
         _gate = gate;
@@ -64,8 +64,8 @@ internal sealed class FrameSender
     private bool IsOrdinary => _writer.Length + _sending <= OrdinaryUnsent;
 
     /// <summary>
-    /// Starts sending the output buffer unless that is in progress. Within a <see cref="ThreadBatch"/> it starts at the end of
-    /// the batch, so that everything written in the batch is sent together.
+    /// Starts sending the output buffer unless that is in progress. Within a <see cref="DeferredActionBatch"/> it starts at the
+    /// end of the batch, so that everything written in the batch is sent together.
     /// </summary>
     public void Send()
     {
@@ -82,7 +82,7 @@ internal sealed class FrameSender
             next = hasRoom ? _send : Break;
         }
 
-        ThreadBatch.Do(next);
+        DeferredActionBatch.Do(next);
     }
 
     /// <summary>Completes when everything written so far is sent, or when the client has disconnected.</summary>

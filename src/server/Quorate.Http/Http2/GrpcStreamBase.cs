@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 /// A request and its response, as the gRPC method that handles it sees them. The thread that reads the connection delivers the
 /// request. Any thread may write the response, but only one at a time.
 /// </summary>
-internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charges) : CallMemory(charges)
+internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory charges) : CallMemory(charges)
 {
     /// <summary>The size of the prefix before each gRPC message in bytes: a compression flag and the length.</summary>
     public const int PrefixLength = 5;
@@ -31,7 +31,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charg
     /// The received part of an incomplete request message; null if there is none. If the budget evicts it, the rest of the
     /// request is ignored.
     /// </summary>
-    private CountedBuffer? _part;
+    private BudgetedBuffer? _part;
 
     /// <summary>The size of the incomplete message in bytes, including its prefix; 0 until the prefix has arrived.</summary>
     private long _announced;
@@ -125,7 +125,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charg
     public Reservation? Hold(IBody body)
     {
         _held = !IsResumable && body is ArrayBody { Size: > SmallResponse } ? Account.Reserve(BreakOff) : null;
-        return _held is null || _held.TryAdd(body.Size) ? _held : throw BudgetError.Error();
+        return _held is null || _held.TryAdd(body.Size) ? _held : throw MemoryBudgetError.Error();
     }
 
     /// <summary>Copies the next piece of a body into the output for the client, and records that as progress.</summary>
@@ -231,7 +231,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charg
     /// <summary>Appends a piece to the incomplete message. Returns false if the request is refused, now or earlier.</summary>
     private bool TryKeep(GrpcMethod method, ReadOnlySpan<byte> piece)
     {
-        CountedBuffer part = _part ?? BeginPart(method);
+        BudgetedBuffer part = _part ?? BeginPart(method);
         if (!part.TryAppend(piece))
         {
             return false;
@@ -252,9 +252,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCharges charg
         return size <= method.MaxFrame;
     }
 
-    private CountedBuffer BeginPart(GrpcMethod method)
+    private BudgetedBuffer BeginPart(GrpcMethod method)
     {
-        var part = new CountedBuffer(Account, lost: () => method.RefuseForMemory(this));
+        var part = new BudgetedBuffer(Account, lost: () => method.RefuseForMemory(this));
         Interlocked.Exchange(ref _part, part);
         if (Volatile.Read(ref _isDropped))
         {

@@ -16,7 +16,7 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
 
     private readonly HpackDecoder _decoder = new();
     private readonly List<HeaderField> _fields = [];
-    private CountedBuffer? _pieces;
+    private BudgetedBuffer? _pieces;
     private byte[] _lastBlock = [];
     private RequestHead? _lastHead;
 
@@ -42,7 +42,7 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
             return true;
         }
 
-        _pieces ??= new CountedBuffer(account, lost: () => { });
+        _pieces ??= new BudgetedBuffer(account, lost: () => { });
         if (_pieces.Length + piece.Length > MaxBlock || !_pieces.TryAppend(piece))
         {
             throw new Http2Exception(Http2Error.EnhanceYourCalm, "the header block is too large");

@@ -120,7 +120,7 @@ internal sealed class HpackEncoder
         else
         {
             block.Write((ReadOnlySpan<byte>)[PrefixLimit]);
-            block.Advance(Varint.Write(block.GetSpan(WireNumbers.MaxField), (ulong)(length - PrefixLimit)));
+            block.Advance(Varint.Write(block.GetSpan(WireFieldWriter.MaxField), (ulong)(length - PrefixLimit)));
         }
 
         Encoding.Latin1.GetBytes(text, block);

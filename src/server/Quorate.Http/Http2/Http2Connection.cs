@@ -16,7 +16,7 @@ namespace Quorate.Http.Http2;
 /// </summary>
 /// <remarks>
 /// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
-/// <see cref="FrameSender"/> take it. It guards <see cref="FrameBuffer"/>, <see cref="StreamTable"/>,
+/// <see cref="FrameSender"/> take it. It guards <see cref="OutgoingFrameBuffer"/>, <see cref="StreamTable"/>,
 /// <see cref="ReceiveWindows"/>, <see cref="DeliveryTracker"/> and <see cref="ResponseScheduler"/>, which never lock.
 /// </remarks>
 internal sealed class Http2Connection
@@ -24,7 +24,7 @@ internal sealed class Http2Connection
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
 
     private readonly Lock _gate = new();
-    private readonly FrameBuffer _writer = new();
+    private readonly OutgoingFrameBuffer _writer = new();
     private readonly KeepAliveTimer _keepAlive;
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
@@ -39,7 +39,7 @@ internal sealed class Http2Connection
         Context = context;
         Server = server;
         Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
-            context.RemoteEndPoint, context.Features.Get<ClientFootprint>());
+            context.RemoteEndPoint, context.Features.Get<ConnectionHeapBytes>());
         _keepAlive = new KeepAliveTimer(server.Limits);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
@@ -151,7 +151,7 @@ internal sealed class Http2Connection
     /// </summary>
     private void ProcessFrames()
     {
-        ThreadBatch.Begin();
+        DeferredActionBatch.Begin();
         try
         {
             while (!_reader.IsTurnOver && _reader.TryPeek(out Http2Frame frame))
@@ -162,7 +162,7 @@ internal sealed class Http2Connection
         }
         finally
         {
-            ThreadBatch.End();
+            DeferredActionBatch.End();
         }
     }
 

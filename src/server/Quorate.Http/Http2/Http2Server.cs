@@ -65,7 +65,7 @@ internal sealed class Http2Server(
     }
 
     private static IByteChannel ChannelOf(ConnectionContext context) =>
-        (context, context.Features.Get<ISslStreamFeature>(), context.Features.Get<DirectOutput>()) switch
+        (context, context.Features.Get<ISslStreamFeature>(), context.Features.Get<DirectSocketWriter>()) switch
         {
             (SocketConnectionContext plain, _, _) => new SocketChannel(plain.Socket),
             (_, { } tls, { } output) => new TlsChannel(tls.SslStream, output),

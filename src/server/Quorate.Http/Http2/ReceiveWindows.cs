@@ -10,7 +10,7 @@ namespace Quorate.Http.Http2;
 /// client's memory. The caller must hold the connection's lock.
 /// </summary>
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
-internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
+internal sealed class ReceiveWindows(OutgoingFrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
 {
     /// <summary>The largest initial window of a stream in bytes, except for HAProxy.</summary>
     public const int StreamWindow = 1 << 20;
@@ -19,7 +19,7 @@ internal sealed class ReceiveWindows(FrameBuffer writer, StreamTable streams, Me
     /// The initial window in bytes while calls wait for admission. It is announced but not enforced, because the client may
     /// already have sent data for the wider window.
     /// </summary>
-    public const int NarrowWindow = CountedBuffer.SmallSize;
+    public const int NarrowWindow = BudgetedBuffer.SmallSize;
 
     private const int ManyWaiting = 2;
     private const int LargestWindow = 4 << 20;

@@ -38,7 +38,7 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
             if (!stream.TryCharge(piece.Length, stream.Account.Budget.CallHeadroom))
             {
                 _hasEnded = true;
-                _pipe.Writer.Complete(BudgetError.Error());
+                _pipe.Writer.Complete(MemoryBudgetError.Error());
                 return;
             }
 

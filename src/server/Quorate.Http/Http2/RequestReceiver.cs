@@ -10,7 +10,7 @@ namespace Quorate.Http.Http2;
 internal sealed class RequestReceiver(
     Http2Connection connection,
     Lock gate,
-    FrameBuffer writer,
+    OutgoingFrameBuffer writer,
     StreamTable streams,
     ReceiveWindows windows,
     ResponseScheduler scheduler,

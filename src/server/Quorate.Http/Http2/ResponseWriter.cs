@@ -7,7 +7,7 @@ namespace Quorate.Http.Http2;
 /// starts sending them after it has released the lock.
 /// </summary>
 internal sealed class ResponseWriter(
-    Lock gate, FrameBuffer writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
+    Lock gate, OutgoingFrameBuffer writer, StreamTable streams, ResponseScheduler scheduler, FrameSender sender)
 {
     /// <inheritdoc cref="GrpcStreamBase.TryRespond"/>
     public bool TryRespond(Http2Stream stream, ReadOnlySpan<byte> message)
@@ -77,7 +77,7 @@ internal sealed class ResponseWriter(
 
             if (stream.IsEvicted)
             {
-                throw BudgetError.Error();
+                throw MemoryBudgetError.Error();
             }
 
             BeginResponse(stream);
@@ -187,7 +187,7 @@ internal sealed class ResponseWriter(
             if (stream is { Head.GrpcMethod.IsStream: false, IsTorn: false, Pending: null or { HasBegun: false } })
             {
                 stream.IsEvicted = true;
-                stream.Pending?.Done!.TrySetException(BudgetError.Error());
+                stream.Pending?.Done!.TrySetException(MemoryBudgetError.Error());
                 stream.Pending = null;
                 return;
             }

@@ -8,7 +8,8 @@ namespace Quorate.Http.Http2;
 /// lock.
 /// </summary>
 /// <param name="limit">The listener's limit on connections and streams; null if it has none.</param>
-internal sealed class StreamTable(Http2Server server, FrameBuffer writer, ConnectionLimit? limit, ClientFootprint? footprint)
+internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer, ConnectionLimit? limit,
+    ConnectionHeapBytes? footprint)
 {
     private readonly Dictionary<uint, Http2Stream> _open = [];
 

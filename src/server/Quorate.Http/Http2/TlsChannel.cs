@@ -5,7 +5,7 @@ namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a TLS connection. It bypasses Kestrel's pipes above TLS, which would copy every byte.</summary>
 /// <param name="output">The writer to the socket, which receives the encrypted bytes from <paramref name="tls"/>.</param>
-internal sealed class TlsChannel(SslStream tls, DirectOutput output) : IByteChannel
+internal sealed class TlsChannel(SslStream tls, DirectSocketWriter output) : IByteChannel
 {
     /// <summary>An upper bound of the bytes that the headers and authentication tags of TLS records add to one send.</summary>
     private const int RecordOverhead = 512;

@@ -24,7 +24,7 @@ internal sealed class ConnectionAcceptor
     /// <summary>
     /// The group that takes over the port's HTTP/2 connections from Kestrel; null if Kestrel serves all protocols itself.
     /// </summary>
-    private readonly ConnectionGroup? _group;
+    private readonly Http2ConnectionGroup? _group;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
         Supervisor supervisor, bool givesSockets, IReadOnlyList<PortProtocol> sides)
@@ -37,7 +37,7 @@ internal sealed class ConnectionAcceptor
         _sides = sides.ToDictionary(side => side, _ => Channel.CreateUnbounded<ConnectionContext>());
         if (givesSockets)
         {
-            _group = new ConnectionGroup(supervisor) { LocalEndPoint = _address };
+            _group = new Http2ConnectionGroup(supervisor) { LocalEndPoint = _address };
             _sides[sides[0]].Writer.TryWrite(_group);
         }
 
@@ -46,7 +46,7 @@ internal sealed class ConnectionAcceptor
 
     public required bool OwnsListener { get; init; }
 
-    public IConnectionListener Side(SplitEndPoint endpoint) => new SideListener(this, endpoint);
+    public IConnectionListener Side(SharedPortEndPoint endpoint) => new SideListener(this, endpoint);
 
     private async Task AcceptAsync()
     {
@@ -121,7 +121,7 @@ internal sealed class ConnectionAcceptor
         return await ProtocolDetector.SideOfAsync(socket, patience.Token).ConfigureAwait(false);
     }
 
-    private sealed class SideListener(ConnectionAcceptor acceptor, SplitEndPoint endpoint) : IConnectionListener
+    private sealed class SideListener(ConnectionAcceptor acceptor, SharedPortEndPoint endpoint) : IConnectionListener
     {
         private readonly Channel<ConnectionContext> _connections = acceptor._sides[endpoint.Side];
 

@@ -92,7 +92,7 @@ internal sealed class ConnectionMemory(HeapPlan plan)
     /// Changes the number of HTTP/1.1 connections. Each is charged extra for Kestrel's state and for the one call or watch that
     /// it can have at a time.
     /// </summary>
-    public void AddHttp1(int count, ClientFootprint? footprint = null)
+    public void AddHttp1(int count, ConnectionHeapBytes? footprint = null)
     {
         Interlocked.Add(ref _http1, count);
         footprint?.Add(count * Http1Extra);

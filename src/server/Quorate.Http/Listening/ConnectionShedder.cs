@@ -19,20 +19,20 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
     /// </summary>
     private const int ExtraDivisor = 32;
 
-    private readonly ConcurrentDictionary<ConnectionContext, ClientFootprint> _open = [];
+    private readonly ConcurrentDictionary<ConnectionContext, ConnectionHeapBytes> _open = [];
 
     /// <summary>
     /// The connections that were closed but have not freed their memory yet. That memory counts as free, so that no further
     /// connections are closed for the same shortage.
     /// </summary>
-    private readonly List<ClientFootprint> _closing = [];
+    private readonly List<ConnectionHeapBytes> _closing = [];
     private readonly Lock _round = new();
 
-    /// <summary>Gives a new connection its <see cref="ClientFootprint"/> as a feature.</summary>
+    /// <summary>Gives a new connection its <see cref="ConnectionHeapBytes"/> as a feature.</summary>
     /// <param name="bytes">The memory of the connection without its streams.</param>
     public void Track(ConnectionContext connection, long bytes)
     {
-        var footprint = new ClientFootprint();
+        var footprint = new ConnectionHeapBytes();
         footprint.Add(bytes);
         connection.Features.Set(footprint);
         _open[connection] = footprint;
@@ -78,7 +78,7 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
         {
             Candidate next = candidates[count++];
             held -= next.Bytes;
-            if (_open.TryRemove(next.Connection, out ClientFootprint? footprint))
+            if (_open.TryRemove(next.Connection, out ConnectionHeapBytes? footprint))
             {
                 _closing.Add(footprint);
                 next.Connection.Abort();

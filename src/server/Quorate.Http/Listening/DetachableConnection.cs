@@ -6,18 +6,18 @@ using Microsoft.AspNetCore.Http.Features;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// The wrapper that Kestrel receives in place of a connection that may move to a <see cref="ConnectionGroup"/>. After the move,
-/// Kestrel regards the wrapper as ended and disposes it, while the actual connection stays open.
+/// The wrapper that Kestrel receives in place of a connection that may move to a <see cref="Http2ConnectionGroup"/>. After the
+/// move, Kestrel regards the wrapper as ended and disposes it, while the actual connection stays open.
 /// </summary>
 internal sealed class DetachableConnection : ConnectionContext, IConnectionLifetimeNotificationFeature
 {
     private readonly CancellationTokenSource _closeRequested = new();
-    private readonly TaskCompletionSource<ConnectionGroup.Check> _detaching = new();
+    private readonly TaskCompletionSource<Http2ConnectionGroup.Check> _detaching = new();
     private readonly ConnectionContext _inner;
-    private readonly ConnectionGroup _group;
+    private readonly Http2ConnectionGroup _group;
     private bool _isDetached;
 
-    public DetachableConnection(ConnectionContext inner, ConnectionGroup group)
+    public DetachableConnection(ConnectionContext inner, Http2ConnectionGroup group)
     {
         (_inner, _group) = (inner, group);
         (LocalEndPoint, RemoteEndPoint) = (inner.LocalEndPoint, inner.RemoteEndPoint);
@@ -56,7 +56,7 @@ internal sealed class DetachableConnection : ConnectionContext, IConnectionLifet
     /// Moves the connection to its group, unless the server is stopping. From then on it gets no heartbeats from Kestrel, and the
     /// group runs the given check instead.
     /// </summary>
-    public void Detach(ConnectionGroup.Check check) => _detaching.SetResult(check);
+    public void Detach(Http2ConnectionGroup.Check check) => _detaching.SetResult(check);
 
     public void RequestClose() => _closeRequested.Cancel();
 

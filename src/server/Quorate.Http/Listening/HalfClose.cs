@@ -31,7 +31,7 @@ internal sealed class HalfClose
         connection.Features.Set(state);
         connection.ConnectionClosed = state._disconnected.Token;
         ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
-        ClientFootprint? footprint = connection.Features.Get<ClientFootprint>();
+        ConnectionHeapBytes? footprint = connection.Features.Get<ConnectionHeapBytes>();
         memory?.AddHttp1(1, footprint);
         try
         {

@@ -22,7 +22,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
     /// Copies the values that may be needed after the call has ended, because ASP.NET then reuses the context for another
     /// request.
     /// </summary>
-    private AspNetGrpcStream(HttpContext http, RequestHead head, ConnectionCharges charges)
+    private AspNetGrpcStream(HttpContext http, RequestHead head, ConnectionCallMemory charges)
         : base(head, charges)
     {
         _http = http;
@@ -43,7 +43,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
     public override ITlsConnectionFeature? Tls { get; }
 
     /// <summary>Handles a call with the method that <paramref name="find"/> returns for its headers.</summary>
-    public static async Task RunAsync(HttpContext http, ConnectionCharges charges, Func<RequestHead, GrpcMethod> find)
+    public static async Task RunAsync(HttpContext http, ConnectionCallMemory charges, Func<RequestHead, GrpcMethod> find)
     {
         var head = new RequestHead(
         [
@@ -161,7 +161,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         }
 
         _hasBegun = true;
-        foreach ((string name, string value) in ResponseHead ?? [new("content-type", CallHead.ContentType)])
+        foreach ((string name, string value) in ResponseHead ?? [new("content-type", GrpcCallHeaders.ContentType)])
         {
             _http.Response.Headers[name] = value;
         }

@@ -21,7 +21,7 @@ internal sealed class CompressedBody : IBody, IDisposable
     private const int StateSize = 384 * 1024;
 
     private readonly GrpcCall _call;
-    private readonly CountedBuffer _bytes;
+    private readonly BudgetedBuffer _bytes;
     private readonly byte[] _prefix = new byte[MessagePrefix.Length];
     private volatile bool _isComplete;
     private int _sent;
@@ -29,7 +29,7 @@ internal sealed class CompressedBody : IBody, IDisposable
     private CompressedBody(GrpcCall call)
     {
         _call = call;
-        _bytes = new CountedBuffer(call.Account, Lost);
+        _bytes = new BudgetedBuffer(call.Account, Lost);
     }
 
     public long Size => MessagePrefix.Length + _bytes.Length;
@@ -83,7 +83,7 @@ internal sealed class CompressedBody : IBody, IDisposable
 
         if (!_bytes.TryRead(_sent - _prefix.Length, span))
         {
-            throw BudgetError.Error();
+            throw MemoryBudgetError.Error();
         }
 
         _sent += span.Length;

@@ -14,19 +14,19 @@ internal sealed class GrpcCall : ClientCall
 {
     private readonly string _path;
     private readonly CallObserver _observer;
-    private readonly CallHead _head;
+    private readonly GrpcCallHeaders _head;
     private HttpContext? _http;
     private Dictionary<object, object>? _state;
     private Metadata? _headers;
 
     public GrpcCall(GrpcStreamBase stream, string path, CallObserver observer)
-        : base(stream, CallHead.Of(stream.Head).Timeout)
+        : base(stream, GrpcCallHeaders.Of(stream.Head).Timeout)
     {
         Stream = stream;
         (stream.IsStarted, stream.Call) = (true, this);
         _path = path;
         _observer = observer;
-        _head = CallHead.Of(stream.Head);
+        _head = GrpcCallHeaders.Of(stream.Head);
         stream.ResponseHead = _head.ResponseFields;
     }
 
@@ -108,7 +108,7 @@ internal sealed class GrpcCall : ClientCall
                 .. (trailers ?? Metadata.Empty).Select(ToField),
             ];
             Stream.End(StatusCodes.Status200OK, Stream.HasBegun ? fields
-                : [new("content-type", CallHead.ResponseType(Stream.Head.Find("content-type"))), .. fields]);
+                : [new("content-type", GrpcCallHeaders.ResponseType(Stream.Head.Find("content-type"))), .. fields]);
         }
 
         _observer.Ended(this, status);

@@ -18,7 +18,7 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, ObservedGrpcMet
     public GrpcMethod Find(RequestHead head)
     {
         string? contentType = head.Find("content-type");
-        if (!CallHead.IsGrpc(contentType))
+        if (!GrpcCallHeaders.IsGrpc(contentType))
         {
             string text = $"invalid gRPC request content-type \"{contentType}\"";
             return Refuse(StatusCode.InvalidArgument, text, StatusCodes.Status415UnsupportedMediaType);
@@ -44,14 +44,14 @@ internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, ObservedGrpcMet
         if (encoding is not (null or "" or "identity" or "gzip"))
         {
             string text = $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"";
-            var accepted = new KeyValuePair<string, string>("grpc-accept-encoding", MessageCompression.Known);
+            var accepted = new KeyValuePair<string, string>("grpc-accept-encoding", RequestDecompression.Known);
             return Refuse(StatusCode.Unimplemented, text, StatusCodes.Status200OK, accepted);
         }
 
         return method;
     }
 
-    private static RefusedCall Refuse(StatusCode code, string text, int httpStatus = StatusCodes.Status200OK,
+    private static RefusingGrpcMethod Refuse(StatusCode code, string text, int httpStatus = StatusCodes.Status200OK,
         params KeyValuePair<string, string>[] fields) => new(new Status(code, text), httpStatus, fields);
 
     /// <summary>Handles a call that arrived through ASP.NET.</summary>

@@ -18,7 +18,7 @@ internal sealed class GrpcMethodTable(Func<IMethod, CallObserver?> observe) : Se
         if (observe(method) is { } observer)
         {
             MessageReader<TRequest> reader = ReaderOf(method.RequestMarshaller);
-            Replace(new MessageMethod<TRequest, TResponse>(method.FullName, reader, handler!, observer));
+            Replace(new ProtobufUnaryMethod<TRequest, TResponse>(method.FullName, reader, handler!, observer));
         }
     }
 

@@ -25,7 +25,7 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
     public sealed override void RefuseTooLarge(GrpcStreamBase stream, long size) =>
         Refuse(stream, MessagePrefix.TooLarge(size, observer.MaxReceiveBytes));
 
-    public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, BudgetError.Status);
+    public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, MemoryBudgetError.Status);
 
     /// <summary>
     /// Refuses a call whose handler has not started. The observer still sees it begin and end, and its own refusal takes

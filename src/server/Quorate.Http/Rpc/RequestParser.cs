@@ -28,14 +28,15 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         ReadOnlySpan<byte> message = MessagePrefix.Open(frame, observer.MaxReceiveBytes, call.IsCompressed);
         if (frame[0] != 0)
         {
-            long size = Math.Min(MessageCompression.StatedSize(message), observer.MaxReceiveBytes);
-            return (CallMemory.RequestCopies * size) + (size < MessageCompression.StepSize ? 0 : MessageCompression.StateSize);
+            long size = Math.Min(RequestDecompression.StatedSize(message), observer.MaxReceiveBytes);
+            return (CallMemory.RequestCopies * size)
+                + (size < RequestDecompression.StepSize ? 0 : RequestDecompression.StateSize);
         }
 
         // Count the comparisons and operations only for a small message. For a large one, even counting is too much work outside
         // a turn of the scheduler.
         long parts = message.Length <= GrpcStreamBase.SmallRequest ? PartsOf(message) : 0;
-        return ((long)CallMemory.RequestCopies * message.Length) + (parts * TxnParts.ParsedSize);
+        return ((long)CallMemory.RequestCopies * message.Length) + (parts * TxnPartCounter.ParsedSize);
     }
 
     /// <summary>
@@ -50,7 +51,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
             return size <= GrpcStreamBase.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
         }
 
-        return size <= MessageCompression.StepSize ? TryParseCompressed(message, call, out size) : null;
+        return size <= RequestDecompression.StepSize ? TryParseCompressed(message, call, out size) : null;
     }
 
     /// <summary>Parses a message with its prefix. Returns the request, and its size after decompression in bytes.</summary>
@@ -65,7 +66,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
             return (Parse(message, call), length);
         }
 
-        message = await MessageCompression.DecompressAsync(message, observer.MaxReceiveBytes, call, job).ConfigureAwait(false);
+        message = await RequestDecompression.DecompressAsync(message, observer.MaxReceiveBytes, call, job).ConfigureAwait(false);
         T request = Parse(message, call);
         OutputBuffer.Return(message.Array!);
         return (request, message.Count);
@@ -73,14 +74,14 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
     private T? TryParseCompressed(ReadOnlySpan<byte> message, GrpcCall call, out int size)
     {
-        Span<byte> space = stackalloc byte[MessageCompression.StepSize];
-        size = MessageCompression.TryDecompress(message, space);
+        Span<byte> space = stackalloc byte[RequestDecompression.StepSize];
+        size = RequestDecompression.TryDecompress(message, space);
         return size >= 0 && size <= observer.MaxReceiveBytes && PartsOf(space[..size]) <= FewParts
             ? Parse(space[..size], call)
             : null;
     }
 
-    private static int PartsOf(ReadOnlySpan<byte> message) => typeof(T) == typeof(TxnRequest) ? TxnParts.Count(message) : 0;
+    private static int PartsOf(ReadOnlySpan<byte> message) => typeof(T) == typeof(TxnRequest) ? TxnPartCounter.Count(message) : 0;
 
     private T Parse(ReadOnlySpan<byte> message, GrpcCall call)
     {
@@ -88,7 +89,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         if (PartsOf(message) is > 0 and int parts)
         {
             observer.CheckTxnParts(parts);
-            call.Stream.Charge((long)parts * TxnParts.ParsedSize);
+            call.Stream.Charge((long)parts * TxnPartCounter.ParsedSize);
         }
 
         try

@@ -35,7 +35,7 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
     {
         if (!call.Stream.TryCharge(SizeOf(frame)))
         {
-            End(BudgetError.Error());
+            End(MemoryBudgetError.Error());
             return;
         }
 

@@ -22,7 +22,7 @@ internal static unsafe class HandshakeAlerts
     private const int BadCertificate = 28;
 
     /// <summary>
-    /// Installs <see cref="TlsAttempt.Verify"/>, and turns off the resumption of sessions, which would bypass it.
+    /// Installs <see cref="TlsHandshakeState.Verify"/>, and turns off the resumption of sessions, which would bypass it.
     /// </summary>
     /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
     public static bool TryInstall(SslStream? stream)
@@ -66,7 +66,7 @@ internal static unsafe class HandshakeAlerts
     private static int Verify(nint store, nint argument)
     {
         // The current attempt is null if a client renegotiates on an established connection. That is refused, as it is by Go.
-        TlsAttempt? attempt = TlsAttempt.Current.Value;
+        TlsHandshakeState? attempt = TlsHandshakeState.Current.Value;
         List<X509Certificate2> sent = [];
         try
         {

@@ -24,10 +24,10 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(10);
-    private static readonly CallerAddressRule s_addressRule = new();
+    private static readonly PeerAddressCheck s_addressRule = new();
 
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
-    private readonly RepeatedRejections _repeated = new(TimeProvider.System);
+    private readonly RejectionLogLimiter _repeated = new(TimeProvider.System);
 
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
@@ -60,14 +60,14 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     private async Task RunHandshakeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
-        var attempt = new TlsAttempt { Caller = connection.RemoteEndPoint, Memory = memory };
-        TlsAttempt.Current.Value = attempt;
-        connection.Items[typeof(TlsAttempt)] = attempt;
+        var attempt = new TlsHandshakeState { Caller = connection.RemoteEndPoint, Memory = memory };
+        TlsHandshakeState.Current.Value = attempt;
+        connection.Items[typeof(TlsHandshakeState)] = attempt;
         IDuplexPipe transport = connection.Transport;
         if (tls.DemandsCertificate)
         {
             attempt.Verify = sent => IsAccepted(attempt, sent, chain: null);
-            connection.Transport = new HandshakePipe(transport, attempt);
+            connection.Transport = new AlertInstallingPipe(transport, attempt);
         }
 
         attempt.CountNative(ContextSize, handshakes: 1);
@@ -87,7 +87,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         }
     }
 
-    private async Task CloseRefusedAsync(IDuplexPipe transport, TlsAttempt attempt)
+    private async Task CloseRefusedAsync(IDuplexPipe transport, TlsHandshakeState attempt)
     {
         if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
         {
@@ -105,7 +105,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
     private SslServerAuthenticationOptions OptionsFor(TlsHandshakeCallbackContext context)
     {
-        var attempt = (TlsAttempt)context.Connection.Items[typeof(TlsAttempt)]!;
+        var attempt = (TlsHandshakeState)context.Connection.Items[typeof(TlsHandshakeState)]!;
         attempt.ServerName = context.ClientHelloInfo.ServerName;
         attempt.Stream = context.SslStream;
         return new SslServerAuthenticationOptions
@@ -139,12 +139,12 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         return own;
     }
 
-    private bool IsAccepted(TlsAttempt attempt, IReadOnlyList<X509Certificate2> sent, X509Chain? chain)
+    private bool IsAccepted(TlsHandshakeState attempt, IReadOnlyList<X509Certificate2> sent, X509Chain? chain)
     {
         attempt.IsChecked = true;
         if (sent is not [var certificate, ..])
         {
-            attempt.Refusal = tls.DemandsCertificate ? TlsAttempt.NoCertificate : null;
+            attempt.Refusal = tls.DemandsCertificate ? TlsHandshakeState.NoCertificate : null;
             return attempt.Refusal is null;
         }
 
@@ -160,7 +160,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         if (attempt.Refusal is null && tls.Callers is not null)
         {
             attempt.Registration =
-                (TlsConnections.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
+                (TlsCallerRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
         }
         else
         {
@@ -178,11 +178,11 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     /// <summary>Checks the address of a peer. This happens after the handshake, because it may need DNS queries.</summary>
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        var attempt = (TlsAttempt)connection.Items[typeof(TlsAttempt)]!;
-        TlsAttempt.Current.Value = null;
+        var attempt = (TlsHandshakeState)connection.Items[typeof(TlsHandshakeState)]!;
+        TlsHandshakeState.Current.Value = null;
         OpenSslConnection.ReleaseIdleBuffers(attempt.Stream);
         attempt.CountNative(ContextSize);
-        attempt.Refusal ??= tls.DemandsCertificate && attempt.Accepted is null ? TlsAttempt.NoCertificate : null;
+        attempt.Refusal ??= tls.DemandsCertificate && attempt.Accepted is null ? TlsHandshakeState.NoCertificate : null;
         if (checksAddress && attempt.Certificate is { } certificate && tls.ChecksAddressOf(certificate)
             && connection.RemoteEndPoint is IPEndPoint caller)
         {
@@ -203,7 +203,8 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     /// a caller with new credentials reconnects without a failed call. If it is still open after that period, it is aborted.
     /// Connections between members that hold the cluster secret are not aborted, because the proposals in flight would be lost.
     /// </summary>
-    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next, TlsConnections.Caller caller,
+    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next,
+        TlsCallerRegistry.Caller caller,
         byte[][] chain)
     {
         var retired = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -223,7 +224,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         await serving.ConfigureAwait(false);
     }
 
-    private void LogRejection(TlsAttempt attempt)
+    private void LogRejection(TlsHandshakeState attempt)
     {
         var fields = new List<(string, object?)>
         {

@@ -66,7 +66,7 @@ public sealed class TlsFiles
     /// <summary>
     /// The record of the connected callers and their certificates. It is set exactly if <see cref="Issued"/> is.
     /// </summary>
-    internal TlsConnections? Callers { get; init; }
+    internal TlsCallerRegistry? Callers { get; init; }
 
     /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>
     internal bool IsGenerated { get; init; }

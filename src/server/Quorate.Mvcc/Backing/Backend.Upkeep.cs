@@ -191,7 +191,7 @@ public sealed partial class Backend
     /// Hands over the stored index that was loaded when the database was opened. Returns null if the index must be built from all
     /// rows, and at every later call.
     /// </summary>
-    internal StoredIndex? DetachStoredIndex() => _indexFiles?.DetachStored();
+    internal StoredIndexReader? DetachStoredIndex() => _indexFiles?.DetachStored();
 
     /// <summary>
     /// Counts a row that the start had to read because it is newer than the stored index. The more such rows there are, the

@@ -35,5 +35,5 @@ public readonly unsafe struct Row
     public ReadOnlySpan<byte> Span =>
         _array is not null ? _array.AsSpan(_offset, _length) : new ReadOnlySpan<byte>(_pointer, _length);
 
-    internal void Prefetch() => Storage.Bolt.CpuCache.Prefetch(_pointer, _array is null ? _length : 0);
+    internal void Prefetch() => Storage.Bolt.CpuPrefetch.Prefetch(_pointer, _array is null ? _length : 0);
 }

@@ -35,7 +35,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     private long _revision;
     private long _length;
     private long _rows;
-    private StoredIndex? _stored;
+    private StoredIndexReader? _stored;
     private Draft? _draft;
     private UInt128 _committed;
 
@@ -56,7 +56,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     {
         for (int place = 0; place < 2 && _stored is null; place++)
         {
-            if (StoredIndex.TryRead(files, PathOf(place), id) is { } stored)
+            if (StoredIndexReader.TryRead(files, PathOf(place), id) is { } stored)
             {
                 _stored = stored;
                 (_id, _revision, _length, _place) = (id, stored.Revision, stored.Length, place);
@@ -79,9 +79,9 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     }
 
     /// <summary>Returns the index that <see cref="TryOpen"/> has loaded, once. The caller must dispose it.</summary>
-    public StoredIndex? DetachStored()
+    public StoredIndexReader? DetachStored()
     {
-        StoredIndex? stored = _stored;
+        StoredIndexReader? stored = _stored;
         _stored = null;
         return stored;
     }
@@ -216,7 +216,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     private bool Write(Draft draft)
     {
         string directory = Path.GetDirectoryName(path)!;
-        if (files.FreeSpace(directory) is < DiskSpace.LowMark and long left)
+        if (files.FreeSpace(directory) is < DiskSpaceReserve.LowMark and long left)
         {
             throw new IOException($"{PathOf(draft.Place)}: only {left} bytes are free on the disk");
         }

@@ -7,7 +7,7 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 internal sealed class HistoryTree
 {
-    public KeyNode Root { get; private set; } = new(isLeaf: true, 0);
+    public HistoryTreeNode Root { get; private set; } = new(isLeaf: true, 0);
 
     /// <summary>
     /// Nodes of the current epoch are unpublished and may be changed in place; older ones are copied first. The epoch must
@@ -19,7 +19,7 @@ internal sealed class HistoryTree
 
     /// <summary>
     /// Updates the count of live keys after a key was created or deleted: adds <paramref name="change"/> to
-    /// <c>KeyNode.Surplus</c> in all nodes on the path to the key.
+    /// <c>HistoryTreeNode.Surplus</c> in all nodes on the path to the key.
     /// </summary>
     public void Count(byte[] key, int change)
     {
@@ -29,7 +29,7 @@ internal sealed class HistoryTree
         }
 
         Root = Own(Root);
-        KeyNode node = Root;
+        HistoryTreeNode node = Root;
         node.Surplus += change;
         while (!node.IsLeaf)
         {
@@ -41,7 +41,7 @@ internal sealed class HistoryTree
     public void Replace(KeyHistory history)
     {
         Root = Own(Root);
-        KeyNode node = Root;
+        HistoryTreeNode node = Root;
         while (!node.IsLeaf)
         {
             node = OwnChild(node, node.ChildOf(history.Key));
@@ -59,26 +59,26 @@ internal sealed class HistoryTree
         byte[] key = history.Key;
         history.IsInTree = true;
         Root = Own(Root);
-        if (Root.Count == KeyNode.Fanout)
+        if (Root.Count == HistoryTreeNode.Fanout)
         {
-            var root = new KeyNode(isLeaf: false, Epoch) { Surplus = Root.Surplus, Size = Root.Size };
+            var root = new HistoryTreeNode(isLeaf: false, Epoch) { Surplus = Root.Surplus, Size = Root.Size };
             root.Insert(0, Root.Keys[0], Root);
             root.Split(0, Epoch);
             Root = root;
         }
 
-        KeyNode node = Root;
+        HistoryTreeNode node = Root;
         while (!node.IsLeaf)
         {
             int index = node.ChildOf(key);
-            KeyNode child = OwnChild(node, index);
-            if (child.Count == KeyNode.Fanout)
+            HistoryTreeNode child = OwnChild(node, index);
+            if (child.Count == HistoryTreeNode.Fanout)
             {
                 node.Split(index, Epoch);
                 if (key.AsSpan().SequenceCompareTo(node.Keys[index + 1]) >= 0)
                 {
                     index++;
-                    child = (KeyNode)node.Items[index]!;
+                    child = (HistoryTreeNode)node.Items[index]!;
                 }
             }
 
@@ -100,8 +100,8 @@ internal sealed class HistoryTree
     public void Remove(byte[] key, int surplus)
     {
         Root = Own(Root);
-        var path = new Stack<(KeyNode Node, int Index)>();
-        KeyNode node = Root;
+        var path = new Stack<(HistoryTreeNode Node, int Index)>();
+        HistoryTreeNode node = Root;
         node.Surplus -= surplus;
         node.Size--;
         while (!node.IsLeaf)
@@ -114,13 +114,13 @@ internal sealed class HistoryTree
         }
 
         node.RemoveAt(node.LowerBound(key));
-        while (path.TryPop(out (KeyNode Node, int Index) parent))
+        while (path.TryPop(out (HistoryTreeNode Node, int Index) parent))
         {
             if (node.Count == 0)
             {
                 parent.Node.RemoveAt(parent.Index);
             }
-            else if (node.Count < KeyNode.Fanout / 4)
+            else if (node.Count < HistoryTreeNode.Fanout / 4)
             {
                 parent.Node.JoinSmall(parent.Index, Own);
                 parent.Node.JoinSmall(parent.Index - 1, Own);
@@ -131,11 +131,11 @@ internal sealed class HistoryTree
 
         while (!Root.IsLeaf && Root.Count <= 1)
         {
-            Root = Root.Count == 0 ? new KeyNode(isLeaf: true, Epoch) : (KeyNode)Root.Items[0]!;
+            Root = Root.Count == 0 ? new HistoryTreeNode(isLeaf: true, Epoch) : (HistoryTreeNode)Root.Items[0]!;
         }
     }
 
-    private KeyNode Own(KeyNode node)
+    private HistoryTreeNode Own(HistoryTreeNode node)
     {
         if (node.Epoch == Epoch)
         {
@@ -146,9 +146,9 @@ internal sealed class HistoryTree
         return node.Copy(Epoch);
     }
 
-    private KeyNode OwnChild(KeyNode node, int index)
+    private HistoryTreeNode OwnChild(HistoryTreeNode node, int index)
     {
-        KeyNode child = Own((KeyNode)node.Items[index]!);
+        HistoryTreeNode child = Own((HistoryTreeNode)node.Items[index]!);
         node.Items[index] = child;
         return child;
     }

@@ -71,7 +71,7 @@ internal sealed class IndexCompaction
             return true;
         }
 
-        PackedKeys runs = _index.Published.Packed;
+        PackedRunList runs = _index.Published.Packed;
         int number = runs.RunOf(_nextRun);
         while (number < runs.RunCount && runs[number].CompactableAt > _revision)
         {

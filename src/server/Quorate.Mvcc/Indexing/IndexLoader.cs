@@ -8,9 +8,9 @@ namespace Quorate.Mvcc.Indexing;
 /// the index of the member that wrote the rows.
 /// </summary>
 /// <param name="stored">An index from an earlier start. All added rows must be newer than its revision.</param>
-internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
+internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposable
 {
-    private IKeyReader _earlier = (IKeyReader?)stored ?? new LoadedKeys([], []);
+    private ISortedKeyReader _earlier = (ISortedKeyReader?)stored ?? new MergedKeyReader([], []);
     private RowSorter _rows = new();
 
     /// <summary>
@@ -37,7 +37,7 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
     /// An estimate of the bytes of the index so far. It assumes that the rows which are not merged yet will take a quarter more
     /// in the index than they do now.
     /// </summary>
-    public long Size => ((_earlier as LoadedKeys)?.Bytes ?? 0) + (_rows.Size / 4 * 5);
+    public long Size => ((_earlier as MergedKeyReader)?.Bytes ?? 0) + (_rows.Size / 4 * 5);
 
     /// <summary>Adds a row. Rows must be added in the order of their revisions.</summary>
     public void Add(ReadOnlySpan<byte> key, Revision revision, long created, long version, long lease = 0)
@@ -56,7 +56,7 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
 
     public void Dispose() => _rows.Dispose();
 
-    private LoadedKeys Merge()
+    private MergedKeyReader Merge()
     {
         _rows.Sort();
         var packed = new PackedRunBuilder(RunLength);
@@ -71,7 +71,7 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
                 _earlier.Read(revisions);
             }
 
-            IKeyReader newest = order < 0 ? _earlier : _rows;
+            ISortedKeyReader newest = order < 0 ? _earlier : _rows;
             (long created, long version, long? lease) = newest.Read(revisions);
             ReadOnlySpan<Revision> kept = Revision.KeptOf(CollectionsMarshal.AsSpan(revisions), Compacted);
             if (PackedRunBuilder.CanPack(kept, created, version))
@@ -92,6 +92,6 @@ internal sealed class IndexLoader(StoredIndex? stored = null) : IDisposable
             hasRow = order >= 0 ? _rows.MoveNext() : hasRow;
         }
 
-        return new LoadedKeys(new(packed.Build()), histories);
+        return new MergedKeyReader(new(packed.Build()), histories);
     }
 }

@@ -140,7 +140,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         bool isThorough = leastSaving is not null;
         KeyIndexView view = index.Working;
         int number = view.Packed.RunOf(from), seen = 0;
-        PackedRun? old = number < view.Packed.RunCount ? view.Packed[number] : null;
+        PackedKeyRun? old = number < view.Packed.RunCount ? view.Packed[number] : null;
         byte[]? end = view.Packed.FirstOf(number + 1), next = end;
         List<KeyHistory> histories = [];
         long bytes = 0;
@@ -176,7 +176,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// packs too.
     /// </param>
     /// <param name="bytes">The total length of the keys of those histories from the tree.</param>
-    private IReadOnlyList<PackedRun> Merge(PackedRun? run, List<KeyHistory> histories, long bytes, bool isThorough)
+    private IReadOnlyList<PackedKeyRun> Merge(PackedKeyRun? run, List<KeyHistory> histories, long bytes, bool isThorough)
     {
         // Divide the keys into runs of equal length, so that each has room to grow. If the first run were filled completely,
         // every later step would split another tiny run off it.
@@ -215,7 +215,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// Estimates the bytes that packing some histories into a run saves. That is their size, minus what the run grows by: the
     /// revisions that are kept, and the part of each new key that it does not share with the run's first key.
     /// </summary>
-    private long SavingOf(PackedRun run, List<KeyHistory> histories, bool isThorough) =>
+    private long SavingOf(PackedKeyRun run, List<KeyHistory> histories, bool isThorough) =>
         run.UnusedBytes + histories.Concat(run.OwnHistories.Where(each => CanPack(each, isThorough))).Sum(history =>
             history.Size - (KeptOf(history).Length * sizeof(ulong)) - (history.IsPacked || KeptOf(history).IsEmpty ? 0
                 : history.Key.Length - history.Key.CommonPrefixLength(run.First)));

@@ -7,12 +7,12 @@ namespace Quorate.Mvcc.Indexing;
 internal readonly struct KeyEntry
 {
     private readonly KeyHistory? _history;
-    private readonly PackedRun? _run;
+    private readonly PackedKeyRun? _run;
     private readonly int _index;
 
     public KeyEntry(KeyHistory history) => _history = history;
 
-    public KeyEntry(PackedRun run, int index)
+    public KeyEntry(PackedKeyRun run, int index)
     {
         _history = run.HistoryAt(index);
         _run = run;
@@ -40,7 +40,7 @@ internal readonly struct KeyEntry
     public long Version => _history?.Version ?? (IsLive ? _run!.VersionAt(_index) : 0);
 
     public static KeyEntry At((object Holder, int Index) place) =>
-        place.Holder is KeyHistory history ? new KeyEntry(history) : new KeyEntry((PackedRun)place.Holder, place.Index);
+        place.Holder is KeyHistory history ? new KeyEntry(history) : new KeyEntry((PackedKeyRun)place.Holder, place.Index);
 
     /// <inheritdoc cref="KeyHistory.GenerationOf"/>
     public (long Created, long Version)? GenerationOf(Revision put)

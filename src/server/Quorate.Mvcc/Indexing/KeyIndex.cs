@@ -3,9 +3,9 @@ using System.Runtime.InteropServices;
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// The index of all keys in order. Most keys are packed into runs (<see cref="PackedKeys"/>). A packed key that is put again gets
-/// a history next to its run, and a new key gets one in the <see cref="HistoryTree"/>. Histories are quick to change but large,
-/// so the <see cref="IndexPacker"/> moves them into runs when there are many.
+/// The index of all keys in order. Most keys are packed into runs (<see cref="PackedRunList"/>). A packed key that is put again
+/// gets a history next to its run, and a new key gets one in the <see cref="HistoryTree"/>. Histories are quick to change but
+/// large, so the <see cref="IndexPacker"/> moves them into runs when there are many.
 /// </summary>
 /// <remarks>
 /// One writer changes the index, and readers use no lock. They read the published view, which the writer replaces with a volatile
@@ -25,11 +25,11 @@ internal sealed class KeyIndex
     /// </summary>
     private readonly List<int> _uncounted = [];
 
-    private RecentHistories _recent = new();
+    private KeyHistoryCache _recent = new();
     private HistoryTree _tree = new();
-    private PackedKeys _packed;
+    private PackedRunList _packed;
     private KeyIndexView _published;
-    private IndexGarbage _garbage = new(new object(), 0, 0);
+    private IndexGarbageTotals _garbage = new(new object(), 0, 0);
     private long _runBytes;
 
     /// <summary>An upper bound of the size of the largest history, in bytes.</summary>
@@ -43,7 +43,7 @@ internal sealed class KeyIndex
 
     /// <param name="runs">Runs without histories, in the order of their keys.</param>
     /// <param name="histories">The keys that are in no run.</param>
-    public KeyIndex(PackedRun[] runs, IEnumerable<KeyHistory> histories)
+    public KeyIndex(PackedKeyRun[] runs, IEnumerable<KeyHistory> histories)
     {
         foreach (KeyHistory history in histories)
         {
@@ -52,7 +52,7 @@ internal sealed class KeyIndex
             Adopt(history);
         }
 
-        (_packed, _runBytes) = (new PackedKeys(runs), runs.Sum(run => run.Size));
+        (_packed, _runBytes) = (new PackedRunList(runs), runs.Sum(run => run.Size));
         _published = ViewSince(0);
         _tree.Epoch++;
     }
@@ -140,7 +140,7 @@ internal sealed class KeyIndex
     /// <summary>Deletes a live key that the writer has found during this change.</summary>
     public void Delete(in KeyEntry key, Revision tombstone)
     {
-        if (key.Place is not (PackedRun run, int index) || !PackedRevision.Fits(tombstone))
+        if (key.Place is not (PackedKeyRun run, int index) || !PackedRevision.Fits(tombstone))
         {
             Add(key.Place.Holder as KeyHistory ?? GetOrAdd(key.Key), tombstone, 0, 0);
             return;
@@ -187,15 +187,15 @@ internal sealed class KeyIndex
         if (left.IsPacked)
         {
             _packed = _packed == _published.Packed ? _packed.Copy() : _packed;
-            PackedRun run = _packed.Own(_packed.RunOf(left.Key), _tree.Epoch);
+            PackedKeyRun run = _packed.Own(_packed.RunOf(left.Key), _tree.Epoch);
             run.SetHistory(run.Keys.LowerBound(left.Key), left);
         }
     }
 
     /// <summary>Replaces a run, and some histories of its range, by runs that have the same keys.</summary>
-    public void Replace(int number, IReadOnlyList<PackedRun> runs, List<KeyHistory> packed)
+    public void Replace(int number, IReadOnlyList<PackedKeyRun> runs, List<KeyHistory> packed)
     {
-        PackedRun? old = number < _packed.RunCount ? _packed[number] : null;
+        PackedKeyRun? old = number < _packed.RunCount ? _packed[number] : null;
         _runBytes += runs.Sum(run => run.Size) - (old?.Size ?? 0);
         _garbage = _garbage.With(old);
         old?.IsReplaced = true;
@@ -214,7 +214,7 @@ internal sealed class KeyIndex
     /// <summary>Forgets all keys, to make room for the index of another database.</summary>
     public void Clear()
     {
-        (_tree, _packed, _recent, _garbage) = (new(), PackedKeys.Empty, new(), new(new object(), 0, 0));
+        (_tree, _packed, _recent, _garbage) = (new(), PackedRunList.Empty, new(), new(new object(), 0, 0));
         (_runBytes, HistoryBytes, HistoryCount, _largest) = (0, 0, 0, 0);
         Publish(0);
     }
@@ -224,7 +224,7 @@ internal sealed class KeyIndex
 
     private KeyHistory UnpackOrAdd(ReadOnlySpan<byte> key)
     {
-        if (!_packed.TryFind(key, out PackedRun? run, out int index))
+        if (!_packed.TryFind(key, out PackedKeyRun? run, out int index))
         {
             var added = new KeyHistory(key.ToArray());
             _tree.Insert(added);

@@ -5,16 +5,16 @@ namespace Quorate.Mvcc.Indexing;
 /// appends later revisions to those keys, which readers ignore.
 /// </summary>
 /// <param name="since">The first revision to which the view applies.</param>
-internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long since)
+internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed, long since)
 {
-    public KeyNode Changed => changed;
+    public HistoryTreeNode Changed => changed;
 
-    public PackedKeys Packed => packed;
+    public PackedRunList Packed => packed;
 
     public long Since => since;
 
     /// <summary>The totals of the memory that the index had replaced by copies when it published this view.</summary>
-    public IndexGarbage Garbage { get; init; }
+    public IndexGarbageTotals Garbage { get; init; }
 
     /// <summary>
     /// The memory of the index when this view was published, as in <see cref="KeyIndex.Bytes"/> but without the room for copies.
@@ -31,7 +31,7 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
             return new KeyEntry(history);
         }
 
-        return packed.TryFind(key, out PackedRun? run, out int index) ? new KeyEntry(run!, index) : null;
+        return packed.TryFind(key, out PackedKeyRun? run, out int index) ? new KeyEntry(run!, index) : null;
     }
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
         int first = packed.RunOf(from), last = below is null ? packed.RunCount - 1 : packed.RunOf(below);
         for (int number = first; number <= last && number < packed.RunCount; number++)
         {
-            PackedRun run = packed[number];
+            PackedKeyRun run = packed[number];
             int index = number == first ? run.Keys.LowerBound(from) : 0;
             int end = number == last && below is not null ? run.Keys.LowerBound(below) : run.Count;
             while (index < end)
@@ -101,7 +101,7 @@ internal sealed class KeyIndexView(KeyNode changed, PackedKeys packed, long sinc
         from = isInRun ? from : [];
         for (int number = packed.RunOf(from); number < packed.RunCount; number++)
         {
-            PackedRun run = packed[number];
+            PackedKeyRun run = packed[number];
             for (int index = run.Keys.LowerBound(from); run.HistoryCount > 0 && index < run.Count; index++)
             {
                 if (run.HistoryAt(index) is { } history)

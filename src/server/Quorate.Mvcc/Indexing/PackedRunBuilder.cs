@@ -21,7 +21,7 @@ internal sealed class PackedRunBuilder(int length)
     public const int MaxRevisions = 32;
 
     private readonly Revision[] _copied = new Revision[MaxRevisions + 1];
-    private readonly List<PackedRun> _runs = [];
+    private readonly List<PackedKeyRun> _runs = [];
     private readonly List<ulong> _earlier = [];
     private readonly List<ushort> _earlierEnds = new(length);
     private readonly List<(int Index, Revision Tombstone)> _tombstones = [];
@@ -68,7 +68,7 @@ internal sealed class PackedRunBuilder(int length)
     }
 
     /// <summary>Adds a key of another run, without the revisions that a compaction has removed.</summary>
-    public void Add(PackedRun run, int index, long compacted)
+    public void Add(PackedKeyRun run, int index, long compacted)
     {
         // If the key has a history, that has all its revisions, so the earlier ones are not copied. The new run keeps only the
         // last put and the tombstone, which it needs to count its live keys.
@@ -98,7 +98,7 @@ internal sealed class PackedRunBuilder(int length)
         }
     }
 
-    public IReadOnlyList<PackedRun> Build()
+    public IReadOnlyList<PackedKeyRun> Build()
     {
         EndRun();
         return _runs;
@@ -161,7 +161,7 @@ internal sealed class PackedRunBuilder(int length)
             revisions[index] = ((uint)(revision.Main - _lowest), (ushort)revision.Sub, (uint)(created - _lowest), (uint)version);
         }
 
-        var run = new PackedRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _lowest, revisions,
+        var run = new PackedKeyRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _lowest, revisions,
             CollectionsMarshal.AsSpan(_earlier), CollectionsMarshal.AsSpan(_earlierEnds));
         _tombstones.ForEach(each => run.SetTombstone(each.Index, each.Tombstone));
         foreach ((int index, KeyHistory history) in _histories)

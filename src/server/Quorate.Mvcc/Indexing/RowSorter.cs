@@ -11,7 +11,7 @@ namespace Quorate.Mvcc.Indexing;
 /// Keys and revisions lie outside of the managed heap, so that their memory is returned at once. A "place" is the offset of a
 /// <see cref="LoadedKey"/> in <c>_keys</c>; the key's bytes follow it.
 /// </remarks>
-internal sealed unsafe class RowSorter : IKeyReader, IDisposable
+internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
 {
     /// <summary>A group of fewer keys than this is sorted by comparing whole keys, instead of eight bytes at a time.</summary>
     private const int FewKeys = 24;

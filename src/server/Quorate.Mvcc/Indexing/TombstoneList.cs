@@ -34,7 +34,7 @@ internal sealed class TombstoneList(long revision)
     /// </summary>
     public bool TryAdd(in KeyEntry key)
     {
-        if (key.Place is not (PackedRun run, int index))
+        if (key.Place is not (PackedKeyRun run, int index))
         {
             return TryAdd(key.Key);
         }

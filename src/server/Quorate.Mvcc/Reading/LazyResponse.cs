@@ -21,8 +21,8 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     /// </summary>
     private const int WorkPerPart = 4;
 
-    private RowSet? _ownRows;
-    private Dictionary<object, RowSet>? _rowsOfParts;
+    private ResponseRows? _ownRows;
+    private Dictionary<object, ResponseRows>? _rowsOfParts;
     private IEnumerator<int>? _steps;
 
     /// <summary>The response without its pairs. It is complete once it is planned.</summary>
@@ -40,7 +40,8 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     public Job Job => field ??= Account!.StartJob();
 
     /// <summary>Returns the pairs of the message or of one of its operations; null if it has none.</summary>
-    public RowSet? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows : _rowsOfParts?.GetValueOrDefault(part);
+    public ResponseRows? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows
+        : _rowsOfParts?.GetValueOrDefault(part);
 
     /// <summary>Sets the steps that plan the response. The caller builds them with <see cref="StepsOf"/>.</summary>
     public void PlanWith(IEnumerable<int> steps) => (_steps, read.IsScanning) = (steps.GetEnumerator(), true);
@@ -56,7 +57,7 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
         else
         {
             read.Charge(PartSize);
-            (_rowsOfParts ??= new Dictionary<object, RowSet>(ReferenceEqualityComparer.Instance))[part] = scan.Rows;
+            (_rowsOfParts ??= new Dictionary<object, ResponseRows>(ReferenceEqualityComparer.Instance))[part] = scan.Rows;
         }
 
         if (!scan.IsOfOneKey)
@@ -109,7 +110,7 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
         Plan();
         using Lock.Scope step = read.Enter();
         CopyPairs(message, _ownRows);
-        foreach ((object part, RowSet rows) in _rowsOfParts ?? [])
+        foreach ((object part, ResponseRows rows) in _rowsOfParts ?? [])
         {
             CopyPairs(part, rows);
         }
@@ -118,13 +119,13 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     }
 
     /// <summary>
-    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="RowSet.SplitOff"/> does. Only the
-    /// last message has the other fields (spec 02 §3). The result shares this response's read, and must not be disposed.
+    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="ResponseRows.SplitOff"/> does. Only
+    /// the last message has the other fields (spec 02 §3). The result shares this response's read, and must not be disposed.
     /// </summary>
     public LazyResponse NextStreamMessage(long maxCount, long maxSize)
     {
         using Lock.Scope step = read.Enter();
-        RowSet rows = _ownRows!.SplitOff(maxCount, maxSize);
+        ResponseRows rows = _ownRows!.SplitOff(maxCount, maxSize);
         RangeResponse range = _ownRows.Count == 0 ? (RangeResponse)message : new RangeResponse();
         return new LazyResponse(new RangeStreamResponse { RangeResponse = range }, read, pages)
         {
@@ -143,7 +144,7 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
         _ => operation.ResponseTxn,
     };
 
-    private static void CopyPairs(object part, RowSet? rows)
+    private static void CopyPairs(object part, ResponseRows? rows)
     {
         for (RowCursor cursor = rows?.Start ?? default; cursor.HasRow; cursor.MoveNext())
         {

@@ -27,7 +27,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     /// </summary>
     public const int Batch = 1024;
 
-    public RowSet Rows { get; } = new(read, request.KeysOnly);
+    public ResponseRows Rows { get; } = new(read, request.KeysOnly);
 
     /// <summary>The number of keys in the range, regardless of filters and the limit.</summary>
     public long Count { get; private set; }
@@ -76,8 +76,8 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     /// </summary>
     public IEnumerable<int> Steps()
     {
-        RowRanking? ranking = Descends || request.SortTarget != SortTarget.Key
-            ? new RowRanking(read, position, request.SortTarget, Descends, OneBeyondLimit)
+        RangeKeySorter? ranking = Descends || request.SortTarget != SortTarget.Key
+            ? new RangeKeySorter(read, position, request.SortTarget, Descends, OneBeyondLimit)
             : null;
         var batch = new KeyBatch(request.KeysOnly);
         foreach (int work in Walk(ranking, batch))
@@ -115,7 +115,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     }
 
     /// <summary>Visits the keys of the range, and passes them to the ranking if there is one, otherwise to the rows.</summary>
-    private IEnumerable<int> Walk(RowRanking? ranking, KeyBatch batch)
+    private IEnumerable<int> Walk(RangeKeySorter? ranking, KeyBatch batch)
     {
         byte[] start = request.Key.ToByteArray();
         byte[]? below = request.RangeEnd.Span is [0] ? null : request.RangeEnd.ToByteArray();
@@ -199,7 +199,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
 
     /// <summary>
     /// The revisions that one step has found, and their keys if the request is keys-only. They are passed to
-    /// <see cref="RowSet.Add"/>.
+    /// <see cref="ResponseRows.Add"/>.
     /// </summary>
     private readonly struct KeyBatch(bool keepsKeys)
     {

@@ -140,11 +140,11 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
         _loaded = chunk;
         KeyEntry[]? keys = TryReserveRebuild(chunk) ? new KeyEntry[chunk.Count] : null;
         Revision[] revisions = chunk.RevisionsIn(Index, keys);
-        Row[] rows = keys is null ? Fetch(revisions) : KeyRows.Build(this, keys, revisions, out _);
+        Row[] rows = keys is null ? Fetch(revisions) : KeysOnlyRowBuilder.Build(this, keys, revisions, out _);
 
         // The size of the response has already been sent, so rows that are built again must have the same size as before. They
         // can differ only if a damaged database has lost the lease of a key.
-        return chunk.Rows = chunk.BuiltBytes == 0 || RowSet.SizeOf(rows, keysOnly: true) == chunk.Size
+        return chunk.Rows = chunk.BuiltBytes == 0 || ResponseRows.SizeOf(rows, keysOnly: true) == chunk.Size
             ? rows : throw new EtcdException(StatusCode.Unavailable, "etcdserver: a key refers to a lease that does not exist");
     }
 

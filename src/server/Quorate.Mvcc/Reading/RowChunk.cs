@@ -19,10 +19,12 @@ internal sealed class RowChunk
 
     public ReadPosition Position { get; init; }
 
-    /// <inheritdoc cref="RowSet.Size"/>
+    /// <inheritdoc cref="ResponseRows.Size"/>
     public long Size { get; init; }
 
-    /// <summary>The bytes that <see cref="KeyRows"/> has allocated for the rows; 0 if all of them are stored ones.</summary>
+    /// <summary>
+    /// The bytes that <see cref="KeysOnlyRowBuilder"/> has allocated for the rows; 0 if all of them are stored ones.
+    /// </summary>
     public int BuiltBytes { get; init; }
 
     /// <summary>The following rows of the response.</summary>

@@ -66,9 +66,9 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     }
 
     /// <summary>Wraps a read transaction in a hold that is subject to the limits. The hold disposes the transaction.</summary>
-    public HeldDatabase Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
+    public ReadTransactionHold Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
     {
-        var hold = new HeldDatabase(transaction) { Holder = holder, IsForPeer = isForPeer };
+        var hold = new ReadTransactionHold(transaction) { Holder = holder, IsForPeer = isForPeer };
         hold.Register(this);
         return hold;
     }
@@ -102,7 +102,8 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     /// renews or ends holds.
     /// </summary>
     public double ShareOfIndex(KeyIndexView newest) => Holds() is not [_, ..] holds ? 0
-        : (double)IndexGarbage.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(), newest) / MemoryLimit();
+        : (double)IndexGarbageTotals.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(),
+            newest) / MemoryLimit();
 
     /// <summary>Ends all holds of the key index, because the index of a snapshot needs its memory.</summary>
     public void EndReadsOfIndex()
@@ -135,7 +136,7 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     {
         (KeyIndexView? Index, BackendView View)[] kept =
             [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView?, BackendView)>()];
-        return IndexGarbage.KeptBy(kept.Select(each => each.Index).OfType<KeyIndexView>(), newest.Root)
+        return IndexGarbageTotals.KeptBy(kept.Select(each => each.Index).OfType<KeyIndexView>(), newest.Root)
             + kept.SelectMany(each => (Batch?[])[each.View.Committing, each.View.Current])
                 .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
     }

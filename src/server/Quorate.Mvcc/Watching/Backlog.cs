@@ -3,9 +3,9 @@ using Quorate.Fairness;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The queue of work that a <c>WatchFeed</c> has still to do, in the order of the revisions. Each piece of work is an iterator
-/// whose steps yield their costs. If the feed cannot keep up, the backlog drops new events and queues a gap instead: a note of
-/// the revisions that were left out, which the watchers then read from the store. It is thread-safe.
+/// The queue of work that a <c>CallerWatchFeed</c> has still to do, in the order of the revisions. Each piece of work is an
+/// iterator whose steps yield their costs. If the feed cannot keep up, the backlog drops new events and queues a gap instead: a
+/// note of the revisions that were left out, which the watchers then read from the store. It is thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -14,11 +14,11 @@ namespace Quorate.Mvcc.Watching;
 /// passed a watcher that needs the added revisions, and that watcher would miss them.
 /// </para>
 /// <para>
-/// The methods that add work return true if the feed was idle. The caller must then call <see cref="WatchFeed.Run"/>. Only one
-/// caller gets true until <c>Take</c> finds the queue empty, so work is neither run twice nor left waiting.
+/// The methods that add work return true if the feed was idle. The caller must then call <see cref="CallerWatchFeed.Run"/>. Only
+/// one caller gets true until <c>Take</c> finds the queue empty, so work is neither run twice nor left waiting.
 /// </para>
 /// </remarks>
-internal sealed class Backlog(WatchFeed feed, Account account)
+internal sealed class Backlog(CallerWatchFeed feed, Account account)
 {
     /// <summary>The approximate size in bytes of a piece of work without its events.</summary>
     private const int Overhead = 160;
@@ -27,7 +27,7 @@ internal sealed class Backlog(WatchFeed feed, Account account)
 
     private readonly Lock _lock = new();
     private readonly Queue<(IEnumerator<int> Steps, long Bytes)> _work = new();
-    private readonly ByteCounter _memory = account.CountQueue(evict: null);
+    private readonly BudgetedByteCounter _memory = account.CountQueue(evict: null);
 
     /// <summary>
     /// The gap at the end of the queue, which further revisions may still extend. It is null if the queue is empty or ends with

@@ -14,7 +14,7 @@ namespace Quorate.Mvcc.Watching;
 /// position is still the same. Otherwise the watcher would skip the dropped events. A watcher whose next revision can no longer
 /// be read is cancelled as compacted; it never continues silently at a later revision.
 /// </remarks>
-internal sealed class CatchUp(WatchFeed feed)
+internal sealed class CatchUp(CallerWatchFeed feed)
 {
     private const int MaxWatchers = 512;
 

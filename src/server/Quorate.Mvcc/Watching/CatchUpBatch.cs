@@ -30,7 +30,7 @@ internal sealed class CatchUpBatch : IDisposable
     private readonly RouteTable<Interest> _routes = new();
     private readonly List<KeyRange> _ranges = [];
     private readonly long _maxBytes;
-    private EventMemory? _memory;
+    private EventReservation? _memory;
     private long _from = long.MaxValue;
 
     /// <summary>The last revision that can be read.</summary>
@@ -159,8 +159,8 @@ internal sealed class CatchUpBatch : IDisposable
             // The size of the events is not known yet, and this reservation is only a guess. So make it only if the budget has
             // ample room, and do not evict other clients' events for it.
             bool isFree = account.Budget.Queues.Used + room <= account.Budget.QueueLimit / 4 * 3;
-            _memory = isFree ? EventMemory.TryReserve(account, this, room) : null;
-            room = _memory is null ? EventMemory.SmallSize : room;
+            _memory = isFree ? EventReservation.TryReserve(account, this, room) : null;
+            room = _memory is null ? EventReservation.SmallSize : room;
             (size, sent) = Collect(hub.Segments, store, keys, room);
         }
 
@@ -177,7 +177,7 @@ internal sealed class CatchUpBatch : IDisposable
                 return 0;
             }
 
-            if ((_memory = EventMemory.TryReserve(account, this, room = size)) is null)
+            if ((_memory = EventReservation.TryReserve(account, this, room = size)) is null)
             {
                 (Shortfall, WasRefused) = ((_from, size), true);
                 return 0;
@@ -194,10 +194,10 @@ internal sealed class CatchUpBatch : IDisposable
     /// Collects as many revisions as fit into the room. If not even the first does, it only measures that one. Returns the bytes
     /// that the events take in memory, and those that will be sent.
     /// </summary>
-    private (long Size, long Sent) Collect(SegmentCache segments, BackendView store, KeyIndexView keys, long room)
+    private (long Size, long Sent) Collect(SegmentIndexCache segments, BackendView store, KeyIndexView keys, long room)
     {
         var found = new List<Interest>();
-        EventPages? pages = null;
+        CompactEventStore? pages = null;
         long last = 0, bytes = 0, size = 0, earlierSize = 0;
         int revisions = 0, rows = 0;
         Through = _last;

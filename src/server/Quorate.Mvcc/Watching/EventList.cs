@@ -7,7 +7,8 @@ namespace Quorate.Mvcc.Watching;
 /// <remarks>
 /// One small request can delete any number of keys, and all members apply it at the same time. An object for each event could
 /// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in compact
-/// <c>EventPages</c>, which the lists of all watched ranges share, and the list records only which runs of them belong to it.
+/// <c>CompactEventStore</c>, which the lists of all watched ranges share, and the list records only which runs of them belong to
+/// it.
 /// </remarks>
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
@@ -16,7 +17,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     private WatchEvent?[] _own = new WatchEvent[1];
     private int _ownCount;
-    private EventPages? _pages;
+    private CompactEventStore? _pages;
 
     /// <summary>Where each run of consecutive events begins, in this list and in the pages.</summary>
     private List<(int Index, int InPages)>? _runs;
@@ -48,8 +49,8 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     /// The pages that all lists of one revision or one read share. The caller passes the same variable for each list. It is null
     /// until the first list needs pages.
     /// </param>
-    /// <param name="keys">The index in which deleted keys can be found, as for <see cref="EventPages.Add"/>.</param>
-    public void Append(WatchEvent change, ref EventPages? pages, KeyIndexView? keys = null)
+    /// <param name="keys">The index in which deleted keys can be found, as for <see cref="CompactEventStore.Add"/>.</param>
+    public void Append(WatchEvent change, ref CompactEventStore? pages, KeyIndexView? keys = null)
     {
         if (Count == _ownCount && Count < MostOwn && (Bytes < MostOwnBytes || !change.Change.IsDelete))
         {
@@ -57,7 +58,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             return;
         }
 
-        pages ??= new EventPages();
+        pages ??= new CompactEventStore();
         pages.Bytes += _pages is null ? Bytes : 0;
         AppendPaged(change, pages, pages.Add(change, keys));
     }
@@ -129,7 +130,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         (Count, Bytes) = (Count + 1, Bytes + change.Size);
     }
 
-    private void AppendPaged(WatchEvent change, EventPages pages, int inPages)
+    private void AppendPaged(WatchEvent change, CompactEventStore pages, int inPages)
     {
         if ((_runs ??= []) is not [.., var run] || run.InPages + Count - run.Index != inPages)
         {

@@ -6,14 +6,15 @@ namespace Quorate.Mvcc.Watching;
 
 /// <summary>
 /// Visits the rows of some key ranges in the order of their revisions. The database is ordered by revision, so finding them
-/// normally means reading all rows. Where an earlier scan has left a <c>HistorySegment</c> in the cache, this scan looks up its
-/// keys there and fetches only the matching rows. Elsewhere it reads all rows, and may leave a segment itself. So callers share
-/// the work of scanning without waiting for each other, whenever and wherever they start.
+/// normally means reading all rows. Where an earlier scan has left a <c>HistorySegmentIndex</c> in the cache, this scan looks up
+/// its keys there and fetches only the matching rows. Elsewhere it reads all rows, and may leave a segment itself. So callers
+/// share the work of scanning without waiting for each other, whenever and wherever they start.
 /// </summary>
 /// <param name="compacted">
 /// The revision of the last compaction. The store may lack rows up to it, so no segment is made for them.
 /// </param>
-internal sealed class HistoryScan(SegmentCache cache, BackendView store, long compacted, List<KeyRange> ranges, RowVisitor visit)
+internal sealed class HistoryScan(SegmentIndexCache cache, BackendView store, long compacted, List<KeyRange> ranges,
+    RowVisitor visit)
 {
     /// <summary>
     /// A segment with fewer rows is not cached, because so few rows are cheap to scan again. Without a minimum, each caller would
@@ -40,7 +41,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
         _rows = (StartOf(first), StartOf(last + 1));
         for (int searches = 0; !_isStopped && IsAhead(_rows.Next);)
         {
-            HistorySegment? segment = cache.AtOrAfter(_rows.Next);
+            HistorySegmentIndex? segment = cache.AtOrAfter(_rows.Next);
             if (segment is null || segment.Start.CompareTo(_rows.Next) > 0)
             {
                 ScanGap(segment?.Start ?? _rows.End);
@@ -63,7 +64,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
 
     private bool IsAhead(Revision row) => row.CompareTo(_rows.Next) >= 0 && row.CompareTo(_rows.End) < 0;
 
-    private void Search(HistorySegment segment)
+    private void Search(HistorySegmentIndex segment)
     {
         if (!segment.TryFind(ranges, _found))
         {
@@ -86,7 +87,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
 
     private void ScanGap(Revision end)
     {
-        HistorySegment? segment = _rows.Next.Main > compacted && cache.Wants(_rows.Next) ? new(_rows.Next) : null;
+        HistorySegmentIndex? segment = _rows.Next.Main > compacted && cache.Wants(_rows.Next) ? new(_rows.Next) : null;
         Scan(_rows.Next.Main > compacted ? end : Earlier(end, StartOf(compacted + 1)), segment);
         segment = segment?.Count >= MinSegmentRows ? segment : null;
         segment?.Seal(_rows.Next);
@@ -94,7 +95,7 @@ internal sealed class HistoryScan(SegmentCache cache, BackendView store, long co
     }
 
     /// <summary>Visits each row before an end. It stops earlier if the visitor does, or if the segment is full.</summary>
-    private void Scan(Revision end, HistorySegment? segment = null)
+    private void Scan(Revision end, HistorySegmentIndex? segment = null)
     {
         end = Earlier(end, _rows.End);
         store.VisitRows(_rows.Next.Main, (main, sub, isTombstone, value) =>

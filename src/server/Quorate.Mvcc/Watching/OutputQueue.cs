@@ -22,8 +22,8 @@ internal sealed class OutputQueue
     /// <summary>The approximate size in bytes of a response without its events.</summary>
     private const int Overhead = 96;
 
-    private readonly WatchFeed _feed;
-    private readonly ByteCounter _memory;
+    private readonly CallerWatchFeed _feed;
+    private readonly BudgetedByteCounter _memory;
     private readonly Queue<Entry> _outputs = [];
 
     /// <summary>The events of the last response. The following responses with the same events take no memory for them.</summary>
@@ -34,11 +34,11 @@ internal sealed class OutputQueue
     private Entry _sending;
     private long _bytes;
 
-    /// <summary>The part of <see cref="_bytes"/> that no <see cref="EventMemory"/> counts.</summary>
+    /// <summary>The part of <see cref="_bytes"/> that no <see cref="EventReservation"/> counts.</summary>
     private long _ownBytes;
     private bool _wasEvicted;
 
-    public OutputQueue(WatchFeed feed)
+    public OutputQueue(CallerWatchFeed feed)
     {
         _feed = feed;
         _memory = feed.Account.CountQueue(Evict);
@@ -69,17 +69,17 @@ internal sealed class OutputQueue
         long bytes = Overhead + (events == _lastEvents ? 0 : events.Bytes);
         bool isFull = _bytes >= MaxBytes
             || (_outputs.Count >= MaxRevisions && revision - _outputs.Peek().Output.Revision >= MaxRevisions);
-        bool isLarge = events.Held.Bytes > EventMemory.SmallSize;
-        EventMemory? shared = null;
+        bool isLarge = events.Held.Bytes > EventReservation.SmallSize;
+        EventReservation? shared = null;
         if (isFull || _wasEvicted || IsClosed || !_memory.TryGrowTo(_ownBytes + (isLarge ? Overhead : bytes))
             || (isLarge && (shared = events.Held.TryHold(_feed.Account, this)) is null))
         {
             return false;
         }
 
-        EventMemory? list = null;
-        if (events.UncountedBytes > EventMemory.SmallSize
-            && (list = EventMemory.TryReserve(_feed.Account, this, events.UncountedBytes)) is null)
+        EventReservation? list = null;
+        if (events.UncountedBytes > EventReservation.SmallSize
+            && (list = EventReservation.TryReserve(_feed.Account, this, events.UncountedBytes)) is null)
         {
             shared?.Leave(this);
             return false;
@@ -146,7 +146,7 @@ internal sealed class OutputQueue
     /// Handles the eviction of shared events by the memory budget. It drops the waiting events if the evicted ones are among
     /// them, and calls <c>SendingEvicted</c> if they are being sent. The caller must hold no lock.
     /// </summary>
-    public void Lose(EventMemory memory)
+    public void Lose(EventReservation memory)
     {
         bool isSending;
         lock (_feed.Lock)
@@ -272,17 +272,17 @@ internal sealed class OutputQueue
     /// <param name="Shared">
     /// The charge for the events in the memory budget; null if they are small and count as part of the queue.
     /// </param>
-    private readonly record struct Entry(WatchOutput Output, Watcher? Watcher, long Bytes, EventMemory? Shared)
+    private readonly record struct Entry(WatchOutput Output, Watcher? Watcher, long Bytes, EventReservation? Shared)
     {
         /// <summary>
         /// The charge for the list that selects this watcher's events from the shared ones; null if there is no such list, or
         /// only a small one.
         /// </summary>
-        public EventMemory? List { get; init; }
+        public EventReservation? List { get; init; }
 
         public long OwnBytes => Shared is null ? Bytes : Overhead;
 
-        public bool Holds(EventMemory memory) => Shared == memory || List == memory;
+        public bool Holds(EventReservation memory) => Shared == memory || List == memory;
 
         public void Leave(OutputQueue queue)
         {

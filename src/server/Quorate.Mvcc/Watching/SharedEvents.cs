@@ -11,17 +11,17 @@ internal abstract class SharedEvents
     /// <summary>
     /// The most recent charge for these events in the memory budget, which may have ended; null if they were never charged.
     /// </summary>
-    public EventMemory? Memory { get; set; }
+    public EventReservation? Memory { get; set; }
 
     /// <summary>
     /// Adds a queue as a holder of the events, and charges them to the account unless they are charged already. Returns null if
     /// memory is short.
     /// </summary>
-    public EventMemory? TryHold(Account account, OutputQueue queue)
+    public EventReservation? TryHold(Account account, OutputQueue queue)
     {
         lock (this)
         {
-            return Memory?.TryJoin(queue) == true ? Memory : Memory = EventMemory.TryReserve(account, queue, Bytes);
+            return Memory?.TryJoin(queue) == true ? Memory : Memory = EventReservation.TryReserve(account, queue, Bytes);
         }
     }
 }

@@ -4,9 +4,9 @@ namespace Quorate.Mvcc.Watching;
 /// The watchers of one caller on one route. The list itself contains only the synced ones, and the lock of their feed guards it.
 /// The hub's lock guards the properties.
 /// </summary>
-internal sealed class WatchGroup(WatchFeed feed) : List<Watcher>(1)
+internal sealed class WatchGroup(CallerWatchFeed feed) : List<Watcher>(1)
 {
-    public WatchFeed Feed => feed;
+    public CallerWatchFeed Feed => feed;
 
     /// <summary>The number of watchers, including those that are not synced.</summary>
     public int Members { get; set; }

@@ -13,8 +13,8 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 /// <remarks>
 /// Revisions reach each feed in order, because only the applier adds to the queue, and each revision is removed and passed to all
-/// feeds, as events or as a gap, under the lock. <c>WatchFeed</c> explains why each watcher then gets every event once. The lock
-/// guards all but the thread-safe queue. It may be taken under the lock of a feed, but not the other way round.
+/// feeds, as events or as a gap, under the lock. <c>CallerWatchFeed</c> explains why each watcher then gets every event once. The
+/// lock guards all but the thread-safe queue. It may be taken under the lock of a feed, but not the other way round.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WatchHub
@@ -47,8 +47,8 @@ public sealed class WatchHub
     private readonly Channel<bool> _signal =
         Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
     private readonly Lock _lock = new();
-    private readonly GroupTable _groups = new();
-    private readonly Dictionary<Account, WatchFeed> _feeds = [];
+    private readonly WatchGroupTable _groups = new();
+    private readonly Dictionary<Account, CallerWatchFeed> _feeds = [];
     private readonly List<WatchGroup> _found = [];
     private long _dispatched;
     private int _watchers;
@@ -70,7 +70,8 @@ public sealed class WatchHub
         _keyspace = keyspace;
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
-        Segments = new SegmentCache(_maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / EventMemoryDivisor);
+        Segments = new SegmentIndexCache(
+            _maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / EventMemoryDivisor);
         keyspace.Heap.Register(HeapPart.Watchers, () => _watcherBytes);
         keyspace.Heap.Register(HeapPart.Events, () => _queue.Bytes + Segments.Bytes);
         History = new CompactedHistory(keyspace,
@@ -100,7 +101,7 @@ public sealed class WatchHub
 
     /// <summary>
     /// The last revision whose events were passed to the feeds, or are being passed. It must advance before any feed gets the
-    /// revision, because <c>WatchFeed.Sync</c> assumes that no feed has seen a later one.
+    /// revision, because <c>CallerWatchFeed.Sync</c> assumes that no feed has seen a later one.
     /// </summary>
     internal long Dispatched => Volatile.Read(ref _dispatched);
 
@@ -109,7 +110,7 @@ public sealed class WatchHub
 
     internal CompactedHistory History { get; }
 
-    internal SegmentCache Segments { get; }
+    internal SegmentIndexCache Segments { get; }
 
     /// <summary>Opens a stream of watches. The caller must dispose it.</summary>
     public WatchStream Open() => Open(_ownAccount);
@@ -155,7 +156,7 @@ public sealed class WatchHub
     public IReadOnlyList<byte[]?> PreviousOf(IReadOnlyList<WatchEvent> events, int first, long bytes)
     {
         var previous = new List<byte[]?>();
-        using var pairs = new PreviousPairs(_keyspace, firstRevision: 0);
+        using var pairs = new PreviousValueReader(_keyspace, firstRevision: 0);
         using Lock.Scope step = pairs.Enter();
         for (int index = first; index < events.Count; index++)
         {
@@ -175,12 +176,12 @@ public sealed class WatchHub
     /// <summary>Opens a stream whose time and memory are charged to an account. The caller must dispose it.</summary>
     internal WatchStream Open(Account account)
     {
-        WatchFeed? feed;
+        CallerWatchFeed? feed;
         lock (_lock)
         {
             if (!_feeds.TryGetValue(account, out feed))
             {
-                _feeds[account] = feed = new WatchFeed(this, account);
+                _feeds[account] = feed = new CallerWatchFeed(this, account);
             }
 
             feed.StreamCount++;
@@ -190,7 +191,7 @@ public sealed class WatchHub
     }
 
     /// <summary>Counts a closed stream, and forgets its feed if that was the last one.</summary>
-    internal void Release(WatchFeed feed)
+    internal void Release(CallerWatchFeed feed)
     {
         lock (_lock)
         {
@@ -204,7 +205,7 @@ public sealed class WatchHub
     /// <summary>
     /// Makes a watcher a member of its group. Its feed gets the events of all revisions after <see cref="Dispatched"/>.
     /// </summary>
-    internal void Register(Watcher watcher, WatchFeed feed)
+    internal void Register(Watcher watcher, CallerWatchFeed feed)
     {
         Route route = Route.Of(watcher.Range, out bool isExact);
         lock (_lock)
@@ -227,7 +228,7 @@ public sealed class WatchHub
     /// Adds work to a feed's backlog behind all changes so far, exactly between two revisions. The caller must hold no lock.
     /// </summary>
     /// <param name="work">Gets the last revision whose events the feed has delivered when the work begins.</param>
-    internal void PostAfterChanges(WatchFeed feed, Func<long, IEnumerator<int>> work)
+    internal void PostAfterChanges(CallerWatchFeed feed, Func<long, IEnumerator<int>> work)
     {
         Dispatch(_keyspace.Revision);
         bool wasIdle;
@@ -244,7 +245,7 @@ public sealed class WatchHub
 
     private void Count(Watcher watcher, int change)
     {
-        long bytes = change * WatchFeed.BytesOf(watcher);
+        long bytes = change * CallerWatchFeed.BytesOf(watcher);
         Interlocked.Add(ref _watchers, change);
         _watchersWithPrevious += watcher.WithPrevious ? change : 0;
         _watcherBytes += bytes;
@@ -252,7 +253,7 @@ public sealed class WatchHub
         watcher.Counter?.Add(change);
     }
 
-    private WatchFeed[] Feeds()
+    private CallerWatchFeed[] Feeds()
     {
         lock (_lock)
         {
@@ -341,12 +342,12 @@ public sealed class WatchHub
 
     private void Dispatch(long through)
     {
-        var idle = new List<WatchFeed>();
+        var idle = new List<CallerWatchFeed>();
         try
         {
             while (Dispatched < through && !_queue.IsEmpty && TryDispatchNext(idle))
             {
-                foreach (WatchFeed feed in idle)
+                foreach (CallerWatchFeed feed in idle)
                 {
                     feed.Run();
                 }
@@ -362,7 +363,7 @@ public sealed class WatchHub
         }
     }
 
-    private bool TryDispatchNext(List<WatchFeed> idle)
+    private bool TryDispatchNext(List<CallerWatchFeed> idle)
     {
         lock (_lock)
         {
@@ -391,7 +392,7 @@ public sealed class WatchHub
     /// Empties the queue when the hub cannot keep up. That happens if a route has both many callers and many changes. Each of its
     /// callers gets one gap for all queued revisions, and reads them from the store. All others get their events as usual.
     /// </summary>
-    private void DispatchAllQueued(ChangeQueue.Item next, List<WatchFeed> idle)
+    private void DispatchAllQueued(ChangeQueue.Item next, List<CallerWatchFeed> idle)
     {
         List<ChangeQueue.Item> queued = [next];
         for (long last = _keyspace.Revision; next.Revision < last && _queue.TryDequeue(out next);)
@@ -409,8 +410,8 @@ public sealed class WatchHub
         ];
 
         // A gap applies to all watchers of a feed, so the feed must not also get the events of its other routes.
-        HashSet<WatchFeed> behind = [.. busy.SelectMany(route => route.OfAllCallers()).Select(group => group.Feed)];
-        foreach (WatchFeed feed in behind)
+        HashSet<CallerWatchFeed> behind = [.. busy.SelectMany(route => route.OfAllCallers()).Select(group => group.Feed)];
+        foreach (CallerWatchFeed feed in behind)
         {
             if (feed.Backlog.AddGap(queued[0].Revision, _dispatched))
             {
@@ -422,10 +423,10 @@ public sealed class WatchHub
     }
 
     /// <summary>Passes the events of a revision to the feeds, and collects those that had no work before.</summary>
-    private void Distribute(long revision, IReadOnlyList<Change> changes, List<WatchFeed> idle, LeftOut leftOut = default)
+    private void Distribute(long revision, IReadOnlyList<Change> changes, List<CallerWatchFeed> idle, LeftOut leftOut = default)
     {
         Dictionary<WatchGroup, EventList>? several = null;
-        EventPages? pages = null;
+        CompactEventStore? pages = null;
         KeyIndexView keys = _keyspace.Keys;
         for (int index = 0; index < changes.Count; index++)
         {
@@ -457,7 +458,7 @@ public sealed class WatchHub
         }
     }
 
-    private static void Post(WatchGroup first, EventList events, List<WatchFeed> idle, LeftOut leftOut)
+    private static void Post(WatchGroup first, EventList events, List<CallerWatchFeed> idle, LeftOut leftOut)
     {
         if (leftOut.Routes?.Contains(first) == true)
         {
@@ -478,7 +479,7 @@ public sealed class WatchHub
     /// </summary>
     private void OnReplaced()
     {
-        List<WatchFeed> idle;
+        List<CallerWatchFeed> idle;
         lock (_lock)
         {
             // The snapshot may contain changes that no feed has seen. Synced watchers have everything up to the last dispatched
@@ -494,5 +495,5 @@ public sealed class WatchHub
     }
 
     /// <summary>The routes and feeds that <c>Distribute</c> skips, because they have got a gap instead of the events.</summary>
-    private readonly record struct LeftOut(HashSet<WatchGroup>? Routes, HashSet<WatchFeed>? Feeds);
+    private readonly record struct LeftOut(HashSet<WatchGroup>? Routes, HashSet<CallerWatchFeed>? Feeds);
 }

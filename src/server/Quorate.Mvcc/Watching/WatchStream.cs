@@ -22,7 +22,7 @@ public sealed class WatchStream : IDisposable
 
     private const string ShortageReason = $"rpc error: code = ResourceExhausted desc = {ShortageText}";
 
-    private readonly WatchFeed _feed;
+    private readonly CallerWatchFeed _feed;
     private readonly Dictionary<long, Watcher> _watchers = [];
     private TaskCompletionSource? _room;
     private long _nextId;
@@ -31,7 +31,7 @@ public sealed class WatchStream : IDisposable
     private bool _hasStoppedWaiting;
     private Exception? _failure;
 
-    internal WatchStream(WatchFeed feed)
+    internal WatchStream(CallerWatchFeed feed)
     {
         _feed = feed;
         Queue = new OutputQueue(feed);
@@ -44,7 +44,7 @@ public sealed class WatchStream : IDisposable
     /// The memory count of the stream's connection, to which its watches are added. It must be set before the first watch is
     /// created.
     /// </summary>
-    internal ClientFootprint? Footprint { get; set; }
+    internal ConnectionHeapBytes? Footprint { get; set; }
 
     /// <summary>
     /// Whether a compaction also cancels a watch that has yet to read exactly the compacted revision. Old releases of etcd drop

@@ -5,7 +5,7 @@ namespace Quorate.Proxy.Api;
 
 /// <summary>
 /// Wraps the body of a member's HTTP response. It diverts each large gRPC message to <paramref name="memory"/>, which counts it
-/// in the budget, and gives gRPC's client the placeholder of <see cref="LargeMessages"/> instead.
+/// in the budget, and gives gRPC's client the placeholder of <see cref="LargeMessageParser"/> instead.
 /// </summary>
 internal sealed class BudgetedResponseStream(Stream body, ResponseMemory memory, int maxMessageSize = int.MaxValue)
     : AsyncReadStream
@@ -30,7 +30,7 @@ internal sealed class BudgetedResponseStream(Stream body, ResponseMemory memory,
             if (_left > ResponseMemory.SmallSize && _left <= maxMessageSize && _prefix[0] == 0)
             {
                 await memory.ReceiveAsync(body, (int)_left, cancellationToken).ConfigureAwait(false);
-                _unread = LargeMessages.Placeholder;
+                _unread = LargeMessageParser.Placeholder;
                 _left = 0;
             }
         }

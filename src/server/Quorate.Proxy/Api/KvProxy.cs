@@ -10,7 +10,7 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
 {
-    private readonly ReadOrder _order = new(upstream.Client);
+    private readonly MonotonicReads _order = new(upstream.Client);
 
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
     {

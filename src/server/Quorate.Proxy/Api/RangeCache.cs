@@ -37,7 +37,7 @@ internal sealed class RangeCache : IDisposable
     private readonly TimeProvider _time;
     private readonly ITimer _expiry;
     private readonly Account _account;
-    private readonly ByteCounter _memory;
+    private readonly BudgetedByteCounter _memory;
     private long _mark;
     private long _size;
 

@@ -107,7 +107,7 @@ internal sealed class ResponseMemory : IDisposable
 
         // A parsed response is in memory three times: as received, as a message, and as sent. Only a parsed response can be
         // cached, so it is parsed if the budget has memory to spare, and otherwise stays encoded if its type allows that.
-        bool isSpare = _reservation.TryAddSpare(3L * size), staysEncoded = !isSpare && EncodedKeys.Knows(Type);
+        bool isSpare = _reservation.TryAddSpare(3L * size), staysEncoded = !isSpare && EncodedKvResponses.Knows(Type);
         long limit = Account.Budget.Limit, bytes = staysEncoded ? size : 3L * size;
         if (!isSpare && MayRelay && _call is not null && !TryReserveFree(bytes))
         {
@@ -134,10 +134,10 @@ internal sealed class ResponseMemory : IDisposable
 
         // Parsing or rewriting a large message takes time, so wait for a turn from the fair scheduler first.
         await Account.StartJob().TurnAsync();
-        _received = staysEncoded ? EncodedKeys.HeaderOf(message.AsSpan(start)) : message;
+        _received = staysEncoded ? EncodedKvResponses.HeaderOf(message.AsSpan(start)) : message;
         if (staysEncoded)
         {
-            size = Prefix.IsEmpty ? size : EncodedKeys.RemovePrefix(message.AsSpan(start), Type!, Prefix.Span);
+            size = Prefix.IsEmpty ? size : EncodedKvResponses.RemovePrefix(message.AsSpan(start), Type!, Prefix.Span);
             MessagePrefix.Write(message, size);
             _encoded = new ArrayBody(message.AsMemory(0, start + size));
         }

@@ -119,7 +119,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
         catch (Exception) when (memory.WasEvicted)
         {
-            throw BudgetError.Error();
+            throw MemoryBudgetError.Error();
         }
         catch (RpcException error)
         {

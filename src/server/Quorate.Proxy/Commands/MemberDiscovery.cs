@@ -18,7 +18,7 @@ internal static class MemberDiscovery
     /// Returns the members that the SRV records name; none without --discovery-srv. Unless --insecure-discovery is set, only
     /// those with a trusted TLS certificate are returned.
     /// </summary>
-    public static async Task<IReadOnlyList<ServiceTarget>> FindAsync(DiscoveryOptions options)
+    public static async Task<IReadOnlyList<SrvMemberAddress>> FindAsync(DiscoveryOptions options)
     {
         string domain = options.Domain;
         if (domain.Length == 0)
@@ -26,7 +26,7 @@ internal static class MemberDiscovery
             return [];
         }
 
-        IReadOnlyList<ServiceTarget> found;
+        IReadOnlyList<SrvMemberAddress> found;
         try
         {
             found = await SrvDiscovery.FindClientsAsync(domain, options.ServiceSuffix, CancellationToken.None)
@@ -42,9 +42,10 @@ internal static class MemberDiscovery
     }
 
     /// <summary>Returns the members that are reachable with TLS and present a trusted certificate.</summary>
-    private static async Task<IReadOnlyList<ServiceTarget>> SecureAsync(IReadOnlyList<ServiceTarget> targets, string authorities)
+    private static async Task<IReadOnlyList<SrvMemberAddress>> SecureAsync(IReadOnlyList<SrvMemberAddress> targets,
+        string authorities)
     {
-        List<ServiceTarget> secure = [];
+        List<SrvMemberAddress> secure = [];
         TlsClient client;
         try
         {
@@ -55,7 +56,7 @@ internal static class MemberDiscovery
             throw new CommandException(ExitCodes.Error, error.Message);
         }
 
-        foreach (ServiceTarget target in targets.Where(target => target.IsSecure))
+        foreach (SrvMemberAddress target in targets.Where(target => target.IsSecure))
         {
             using var patience = new CancellationTokenSource(s_timeout);
             try

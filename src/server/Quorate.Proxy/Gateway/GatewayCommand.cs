@@ -28,7 +28,7 @@ internal static class GatewayCommand
     {
         EtcdLog log = EtcdLog.Default;
         log.Info("Running: ", ("args", (string[])["etcd", .. arguments]));
-        IReadOnlyList<ServiceTarget> targets;
+        IReadOnlyList<SrvMemberAddress> targets;
         IPEndPoint place;
         try
         {
@@ -63,18 +63,18 @@ internal static class GatewayCommand
         TimeSpan retry = options.RetryDelay;
         var gateway = new TcpGateway(listener, targets, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
         ProcessGuard.Start(log);
-        InitDaemon.Notify(log);
+        SystemdNotifier.Notify(log);
         log.Info("ready to proxy client requests", ("endpoints", targets.Select(target => $"{target.Host}:{target.Port}")));
         await gateway.RunAsync(CancellationToken.None).ConfigureAwait(false);
         return ExitCodes.Success;
     }
 
     /// <summary>Parses an endpoint. A scheme before the address and a path after it are ignored.</summary>
-    private static ServiceTarget Parse(string endpoint)
+    private static SrvMemberAddress Parse(string endpoint)
     {
         string address = endpoint.Contains("://", StringComparison.Ordinal)
             ? endpoint[(endpoint.IndexOf("://", StringComparison.Ordinal) + 3)..].Split('/')[0] : endpoint;
-        return TryParse(address, out string host, out int port) ? new ServiceTarget(host, port, 0, 0, IsSecure: false)
+        return TryParse(address, out string host, out int port) ? new SrvMemberAddress(host, port, 0, 0, IsSecure: false)
             : throw new GatewayException($"error parsing endpoint \"{endpoint}\"", endsLine: false);
     }
 
@@ -91,7 +91,7 @@ internal static class GatewayCommand
     /// <summary>
     /// Returns the address to listen on. It must not be one of the endpoints, or the gateway would connect to itself.
     /// </summary>
-    private static async Task<IPEndPoint> PlaceAsync(string listen, IReadOnlyList<ServiceTarget> targets)
+    private static async Task<IPEndPoint> PlaceAsync(string listen, IReadOnlyList<SrvMemberAddress> targets)
     {
         if (targets.Count == 0)
         {
@@ -106,7 +106,7 @@ internal static class GatewayCommand
         Check(port, listen);
         IPAddress[] own = host.Length == 0 ? [BoundSockets.Everywhere]
             : await ResolveAsync(host, "listen").ConfigureAwait(false);
-        foreach (ServiceTarget target in targets)
+        foreach (SrvMemberAddress target in targets)
         {
             IPAddress[] theirs = await ResolveAsync(target.Host, "endpoint").ConfigureAwait(false);
             Check(target.Port, $"{target.Host}:{target.Port}");

@@ -3,11 +3,11 @@ using Quorate.Client.Connections;
 namespace Quorate.Proxy.Gateway;
 
 /// <summary>A member to which the gateway forwards connections, and whether it was reachable at the last attempt.</summary>
-internal sealed class GatewayTarget(ServiceTarget service)
+internal sealed class GatewayTarget(SrvMemberAddress service)
 {
     private volatile bool _isActive = true;
 
-    public ServiceTarget Service => service;
+    public SrvMemberAddress Service => service;
 
     public string Address { get; } = service.Host.Contains(':', StringComparison.Ordinal)
         ? $"[{service.Host}]:{service.Port}" : $"{service.Host}:{service.Port}";

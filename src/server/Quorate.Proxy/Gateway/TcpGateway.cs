@@ -13,7 +13,8 @@ namespace Quorate.Proxy.Gateway;
 /// priority value: by weight if they have weights, otherwise in turn. When one side closes its connection, the other one is
 /// closed, too.
 /// </summary>
-internal sealed class TcpGateway(Socket listener, IReadOnlyList<ServiceTarget> services, TimeSpan retryDelay, TimeProvider time,
+internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress> services, TimeSpan retryDelay,
+    TimeProvider time,
     EtcdLog log)
 {
     private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(5);

@@ -45,7 +45,7 @@ internal static class GrpcProxyCommand
         using var ending = new TerminationSignal();
         await using ProxyServer server = await ProxyServer.StartAsync(options, log, ending.Token).ConfigureAwait(false);
         log.Info("started gRPC proxy", ("address", options.Listen.Address));
-        InitDaemon.Notify(log);
+        SystemdNotifier.Notify(log);
         await Task.Delay(Timeout.Infinite, ending.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         return ending.ExitCode;
     }

@@ -39,7 +39,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     /// </summary>
     private readonly EtcdClient _renewing;
     private readonly EtcdClient _wide;
-    private readonly ProxyHttp _http;
+    private readonly ProxyHttpEndpoints _http;
     private readonly Registration _registration;
     private readonly ProxyMetrics _metrics = new();
     private readonly Accounts _accounts;
@@ -64,15 +64,16 @@ internal sealed class ProxyServer : IAsyncDisposable
         };
         string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
-        _http = new ProxyHttp(_client, Keys, _metrics, options.ServesDiagnostics);
+        _http = new ProxyHttpEndpoints(_client, Keys, _metrics, options.ServesDiagnostics);
         _registration = new Registration(Keys, options.AdvertisedUrl, options.ResolverPrefix.TrimEnd('/'),
             TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
         var lane = new WideWindowPool(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
         var calls = new GrpcDispatcher(MakeMethods(lane, options.LogsCalls ? log : null).Methods);
-        _http2 = new Http2Server(_http.HandleAsync, head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
+        _http2 = new Http2Server(_http.HandleAsync, head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? calls.Find(head)
+            : null,
             clients.Limits, new AccountFinder(_accounts));
         Supervisor.RegisterMetrics(_metrics.Registry);
-        BudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
+        MemoryBudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
     }
 
     private EtcdClient Keys { get; }
@@ -141,7 +142,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     {
         var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards, lane);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
-        var leader = new LeaderGuard(_client, Supervisor);
+        var leader = new LeaderRequirement(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
         Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));

@@ -14,7 +14,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
 {
     public static async Task<UpstreamSettings> FromAsync(UpstreamOptions options, DiscoveryOptions discovery, EtcdLog log)
     {
-        IReadOnlyList<ServiceTarget> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
+        IReadOnlyList<SrvMemberAddress> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
         IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
         if (endpoints.All(string.IsNullOrWhiteSpace))
         {
@@ -28,7 +28,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
             NeverReadsBackwards = options.NeverReadsBackwards,
             KeepsIdleConnectionsAlive = options.PingsWhenIdle,
             ForwardsTokens = true,
-            LoggerFactory = new ClientLogs(log),
+            LoggerFactory = new ClientLogAdapter(log),
         });
     }
 
@@ -36,7 +36,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
     public EtcdClient CreateClient(int window) => new(Options with
     {
         WrapHandler = handler => new ResponseBudgetHandler(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
-        Interceptors = [new LargeMessages()],
+        Interceptors = [new LargeMessageParser()],
     });
 
     private static EtcdClientOptions ToOptions(UpstreamOptions options, IReadOnlyList<string> endpoints)

@@ -14,7 +14,7 @@ namespace Quorate.Proxy.Leases;
 /// The lease service of the proxy. It sends the renewals of many clients to a member over a few streams.
 /// </summary>
 /// <param name="renewing">The client for the streams of renewals.</param>
-internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderGuard leader,
+internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderRequirement leader,
     Supervisor supervisor) : Lease.LeaseBase
 {
     /// <summary>
@@ -62,8 +62,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     {
         string caller = Upstream.CallerOf(context);
         Metadata headers = Upstream.HeadersOf(context);
-        bool requiresLeader = LeaderGuard.IsRequiredBy(headers);
-        return _pipeline.RunAsync(StartNextAsync, LateRenewals.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
+        bool requiresLeader = LeaderRequirement.IsRequiredBy(headers);
+        return _pipeline.RunAsync(StartNextAsync, LeaseTtlCorrection.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
             responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
 
         async Task<Task<LeaseKeepAliveResponse>?> StartNextAsync(CancellationToken ending) =>

@@ -5,8 +5,8 @@ using System.Text.Json.Serialization;
 namespace Quorate.Proxy.Naming;
 
 /// <summary>Serializes the registrations of proxies. The code is generated at compile time, so it needs no reflection.</summary>
-[JsonSerializable(typeof(ProxyEntry))]
-[JsonSerializable(typeof(ProxyName))]
+[JsonSerializable(typeof(RegistrationValue))]
+[JsonSerializable(typeof(ProxyMetadata))]
 internal sealed partial class ProxyJson : JsonSerializerContext
 {
     /// <summary>Writes quotes like etcd, as \". The default encoder would write \u0022.</summary>

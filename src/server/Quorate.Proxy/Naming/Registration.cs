@@ -22,9 +22,9 @@ internal sealed class Registration(EtcdClient client, string address, string pre
             try
             {
                 await using EtcdSession session = await client.OpenSessionAsync(ttl, cancellation).ConfigureAwait(false);
-                string name = JsonSerializer.Serialize(new ProxyName(HostName), ProxyJson.Plain.ProxyName);
+                string name = JsonSerializer.Serialize(new ProxyMetadata(HostName), ProxyJson.Plain.ProxyMetadata);
                 byte[] entry = JsonSerializer.SerializeToUtf8Bytes(
-                    new ProxyEntry(0, address, name), ProxyJson.Plain.ProxyEntry);
+                    new RegistrationValue(0, address, name), ProxyJson.Plain.RegistrationValue);
                 await client.PutAsync($"{prefix}/{address}", entry, session.LeaseId, cancellation).ConfigureAwait(false);
                 log.Info("registered session with lease", ("addr", address), ("lease-ttl", (long)ttl.TotalSeconds));
                 using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation, session.Lost);
@@ -55,9 +55,9 @@ internal sealed class Registration(EtcdClient client, string address, string pre
         {
             try
             {
-                ProxyEntry? entry = JsonSerializer.Deserialize(pair.Value.Span, ProxyJson.Plain.ProxyEntry);
+                RegistrationValue? entry = JsonSerializer.Deserialize(pair.Value.Span, ProxyJson.Plain.RegistrationValue);
                 string name = entry?.Metadata is { Length: > 0 } metadata
-                    ? JsonSerializer.Deserialize(metadata, ProxyJson.Plain.ProxyName)?.Name ?? "" : "";
+                    ? JsonSerializer.Deserialize(metadata, ProxyJson.Plain.ProxyMetadata)?.Name ?? "" : "";
                 found.Add((name, entry?.Addr ?? ""));
             }
             catch (JsonException)

@@ -46,7 +46,7 @@ internal sealed class SharedWatch
 
     /// <param name="request">The request, including the start revision.</param>
     /// <param name="first">The stream of the first watcher. The watch uses its token and its account.</param>
-    public SharedWatch(ClientStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
+    public SharedWatch(ClientWatchStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
         Action<SharedWatch> ended)
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);

@@ -11,7 +11,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
 
-    public RangeCharges Charges { get; } = new();
+    public WatchMemoryCharges Charges { get; } = new();
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
@@ -27,7 +27,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     /// Adds a watcher that is up to date to the shared watch of its range, which is created if necessary. Returns null if that
     /// watch has already delivered events that the watcher lacks.
     /// </summary>
-    public SharedWatch? TryJoin(Watcher watcher, ClientStream stream, WatchCreateRequest wanted)
+    public SharedWatch? TryJoin(Watcher watcher, ClientWatchStream stream, WatchCreateRequest wanted)
     {
         (string, ByteString) key = KeyOf(stream.Caller, wanted);
         lock (_lock)

@@ -8,12 +8,12 @@ namespace Quorate.Proxy.Watching;
 /// <summary>
 /// The watch service of the proxy. Watchers of the same range share one watch at a member once they are up to date.
 /// </summary>
-internal sealed class WatchProxy(Upstream upstream, SharedWatches shared, LeaderGuard leader) : Watch.WatchBase
+internal sealed class WatchProxy(Upstream upstream, SharedWatches shared, LeaderRequirement leader) : Watch.WatchBase
 {
     public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
     {
-        using var stream = new ClientStream(upstream.Client, shared, Upstream.HeadersOf(context), Upstream.CallerOf(context),
+        using var stream = new ClientWatchStream(upstream.Client, shared, Upstream.HeadersOf(context), Upstream.CallerOf(context),
             upstream.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Answers.Touch;
         await leader.RunAsync(context, cancellation => stream.RunAsync(requestStream, responseStream, cancellation))

@@ -19,7 +19,7 @@ internal sealed class Watcher
     private static readonly TimeSpan s_maxPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_shortagePause = TimeSpan.FromMilliseconds(500);
 
-    private readonly ClientStream _stream;
+    private readonly ClientWatchStream _stream;
     private readonly SharedWatches _shared;
     private readonly WatchCreateRequest _request;
     private readonly CancellationTokenSource _ending;
@@ -34,7 +34,7 @@ internal sealed class Watcher
     /// The slot for this watcher's first own watch. The stream takes the slots in the order of the requests. Otherwise later
     /// watchers could hold all slots while they wait for the confirmation of an earlier one that has none.
     /// </param>
-    public Watcher(ClientStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
+    public Watcher(ClientWatchStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
         (_slot, Reported) = (slot, request.StartRevision - 1);
@@ -192,7 +192,7 @@ internal sealed class Watcher
         using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers)
         {
             ReportsCreation = true,
-            RunsWithoutLeader = !LeaderGuard.IsRequiredBy(_stream.Headers),
+            RunsWithoutLeader = !LeaderRequirement.IsRequiredBy(_stream.Headers),
         };
         using var caughtUp = CancellationTokenSource.CreateLinkedTokenSource(memory.Token);
         Task asking = Task.CompletedTask;

@@ -58,7 +58,7 @@ public sealed class Progress(Inflights inflights, ulong next)
     /// <summary>
     /// The period in which the member has been idle although it lacks entries that were sent to it; null if it is not idle.
     /// </summary>
-    internal IdlePeriod? Idle { get; set; }
+    internal FollowerIdlePeriod? Idle { get; set; }
 
     /// <summary>
     /// The member's delay in acknowledging entries, in ticks: the longer of its last completed wait and the current one.

@@ -40,7 +40,7 @@ internal sealed class Applier : Worker
     private readonly WorkQueue<object> _queue = new();
     private readonly List<PendingCall> _finished = [];
     private readonly DatabaseCommitter _committer;
-    private readonly BatchPolicy _batches;
+    private readonly CommitBatchPolicy _batches;
     private readonly SnapshotManager _snapshots;
     private readonly CompactionSteps _compaction;
     private readonly StoredIndexSchedule _storedIndex;
@@ -53,7 +53,7 @@ internal sealed class Applier : Worker
     private readonly ProposalTable _table;
     private readonly ulong _memberId;
     private readonly CommitTimes _commitTimes;
-    private readonly AppliedWaiters _waiters;
+    private readonly AppliedIndexWaiters _waiters;
     private readonly CompletionRunner _completions;
     private readonly MemberState _state;
     private readonly MemberLog _log;
@@ -73,7 +73,7 @@ internal sealed class Applier : Worker
         Inbox = local.Inbox;
         _committer = committer;
         committer.Applier = this;
-        _batches = new BatchPolicy(local, stores.Backend, committer, Describe);
+        _batches = new CommitBatchPolicy(local, stores.Backend, committer, Describe);
         _v2 = new V2KeysGuard(local, stores.Cluster);
         _snapshots = new SnapshotManager(local, stores, start, _batches, _v2);
         _compaction = new CompactionSteps(local, stores, committer, _batches);
@@ -155,7 +155,7 @@ internal sealed class Applier : Worker
 
     protected override bool IsShort => !_compaction.HasWork && !_batches.MustCommit
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> entries
-        && QuickEntries.AreQuick(entries);
+        && QuickEntryCheck.AreQuick(entries);
 
     /// <summary>
     /// A received snapshot replaces the database, so it has to wait for a running commit. The committer wakes this loop

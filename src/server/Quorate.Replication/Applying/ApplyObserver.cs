@@ -150,11 +150,11 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         {
             fields =
             [
-                .. fields, ("request", RequestText.Of(request)),
+                .. fields, ("request", RequestLogText.Of(request)),
                 ("response", response is Google.Protobuf.IMessage answer ? $"size:{answer.CalculateSize()}" : ""),
             ];
             options.Log(LogLevel.Warn, message, error is null ? fields
-                : [.. fields, ("error", RequestText.WithoutPrefix(error.Message))]);
+                : [.. fields, ("error", RequestLogText.WithoutPrefix(error.Message))]);
         }
     }
 }

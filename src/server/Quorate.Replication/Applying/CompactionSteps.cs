@@ -11,7 +11,7 @@ namespace Quorate.Replication.Applying;
 /// The committer's part is to read the database and find the obsolete rows.
 /// </summary>
 internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer,
-    BatchPolicy batches)
+    CommitBatchPolicy batches)
 {
     /// <summary>
     /// The number of keys whose old revisions one step removes. It is small, because writes wait for each step, about 0.2 ms.

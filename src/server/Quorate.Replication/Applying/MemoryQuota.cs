@@ -32,7 +32,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
         (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
 
     private static bool IsLimit(string role) =>
-        role.StartsWith(LimitMarker, StringComparison.Ordinal) || PauseRole.EndOf(role) is not null;
+        role.StartsWith(LimitMarker, StringComparison.Ordinal) || SparePauseRole.EndOf(role) is not null;
 
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
@@ -43,5 +43,5 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// to pause automatic replacements.
     /// </summary>
     private bool IsLimitThatFits(string role) => IsLimit(role) && auth.View.Roles.Where(each => IsLimit(each.Key))
-        .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthSize.Of) <= RoomForLimits;
+        .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthMemoryEstimate.Of) <= RoomForLimits;
 }

@@ -13,8 +13,8 @@ namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Refuses requests that members of different versions would apply differently (spec 04 §7.6), before they enter the log. Where
-/// the versions' rules differ, the strictest one decides. It also checks the <see cref="VisitLimit"/> and the
-/// <see cref="KeptValueLimit"/>, and that deletions fit on the disk.
+/// the versions' rules differ, the strictest one decides. It also checks the <see cref="TxnKeyScanLimit"/> and the
+/// <see cref="IgnoreValueLimit"/>, and that deletions fit on the disk.
 /// </summary>
 internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 {
@@ -87,9 +87,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         TimeProvider time = local.Options.Time;
         lock (_asking)
         {
-            if (_spare.Bytes is null || (_spare.Bytes.IsCompleted && time.GetElapsedTime(_spare.AskedAt) >= SpaceWait.Interval))
+            if (_spare.Bytes is null
+                || (_spare.Bytes.IsCompleted && time.GetElapsedTime(_spare.AskedAt) >= DiskFullRetry.Interval))
             {
-                _spare = (local.SpareOfQuorumAsync(enough: DiskSpace.LowMark), time.GetTimestamp());
+                _spare = (local.SpareOfQuorumAsync(enough: DiskSpaceReserve.LowMark), time.GetTimestamp());
             }
 
             return _spare.Bytes;
@@ -107,7 +108,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
             || operation.RequestDeleteRange is { RangeEnd.Span: [0] }));
 
-    private static bool HasLimits(TxnRequest txn) => VisitLimit.AppliesTo(txn) || KeptValueLimit.AppliesTo(txn);
+    private static bool HasLimits(TxnRequest txn) => TxnKeyScanLimit.AppliesTo(txn) || IgnoreValueLimit.AppliesTo(txn);
 
     /// <summary>Whether the cluster may have members before 3.7. All later ones follow the same rules.</summary>
     private static bool HasOldMembers(ClusterView cluster) => !cluster.IsAtLeast(7);
@@ -131,7 +132,7 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
     /// <summary>Whether an outdated state could lead this member to accept a request that must now be refused.</summary>
     private bool NeedsLatestState(InternalRaftRequest request) => request.Txn is { } txn
-        && (KeptValueLimit.AppliesTo(txn) || (HasOldMembers(Cluster)
+        && (IgnoreValueLimit.AppliesTo(txn) || (HasOldMembers(Cluster)
             && (Any(txn, operation => operation.RequestRange is { Revision: not 0 }) || DependsOnLeasedKeys(request))));
 
     /// <summary>
@@ -158,8 +159,8 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
 
             if (hasLimits)
             {
-                VisitLimit.Check(request.Txn!, stores.Keyspace);
-                KeptValueLimit.Check(request.Txn!, stores.Keyspace);
+                TxnKeyScanLimit.Check(request.Txn!, stores.Keyspace);
+                IgnoreValueLimit.Check(request.Txn!, stores.Keyspace);
             }
 
             if (request.Txn is { } txn)

@@ -19,7 +19,8 @@ namespace Quorate.Replication.Applying;
 /// the next start completes the replacement. In any other order, a crash could leave a gap between the database and the first
 /// entry of the log.
 /// </remarks>
-internal sealed class SnapshotManager(MemberContext local, ReplicatedState stores, BootstrapResult start, BatchPolicy batches,
+internal sealed class SnapshotManager(MemberContext local, ReplicatedState stores, BootstrapResult start,
+    CommitBatchPolicy batches,
     V2KeysGuard v2)
 {
     private readonly MemberOptions _options = local.Options;

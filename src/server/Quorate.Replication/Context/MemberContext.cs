@@ -27,7 +27,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public required IPeerTransport Transport { get; init; }
 
-    public DiskSpace Disk => options.Disk!;
+    public DiskSpaceReserve Disk => options.Disk!;
 
     public DateTimeOffset Started { get; } = options.Time.GetUtcNow();
 
@@ -45,11 +45,11 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public PeerReports PeerReports { get; } = new();
 
-    public SilenceClock Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+    public PeerSilenceTimer Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
 
     public SpareList Spares => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
 
-    public AutomaticChanges Changes => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+    public AutomaticChangeLog Changes => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
 
     public MemberQueues Queues { get; } = new(options.HasThreads);
 

@@ -7,7 +7,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Finds the cluster behind client URLs, and its present members. Throws a <see cref="WaitException"/> if it cannot tell.
+/// Finds the cluster behind client URLs, and its present members. Throws a <see cref="JoinWaitException"/> if it cannot tell.
 /// </summary>
 internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transport)
 {
@@ -149,16 +149,16 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         if (voters.Where((voter, index) => answers[index] is null && transport.WasTlsRefused(voter.PeerUrls)).Count()
             >= Majority.Of(voters.Length))
         {
-            throw WaitException.ForOperator("TLS with the peer URLs of the voters fails",
+            throw JoinWaitException.ForOperator("TLS with the peer URLs of the voters fails",
                 string.Join("; ", faults), "give this member the cluster's CA in --peer-trusted-ca-file, and a certificate of "
                 + "that CA for its own host in --peer-cert-file, valid for servers and clients");
         }
 
         return agreeing.Count >= Majority.Of(voters.Length) ? agreeing
-            : throw new WaitException("waiting for a majority of the voters to respond at their peer URLs",
+            : throw new JoinWaitException("waiting for a majority of the voters to respond at their peer URLs",
                 string.Join("; ", faults),
                 voters.All(voter => voter.PeerUrls.AreOnLoopback()) && network.IsOnOtherHost(listing.Endpoint)
-                    ? $"{Preflight.Loopback}: restart the voters with --join and without URLs on localhost"
+                    ? $"{MemberSettingsCheck.Loopback}: restart the voters with --join and without URLs on localhost"
                     : "check the firewall and this member's --peer-* certificates", mayLackQuorum: true);
     }
 
@@ -179,7 +179,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     /// <summary>
-    /// Awaits a request that changes the membership, and turns its failure into a <see cref="WaitException"/>. The change may
+    /// Awaits a request that changes the membership, and turns its failure into a <see cref="JoinWaitException"/>. The change may
     /// have been made all the same; the next step finds that out from the member list.
     /// </summary>
     /// <param name="waitsFor">The message that is logged while the cluster refuses the change.</param>
@@ -191,7 +191,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         }
         catch (EtcdException error)
         {
-            throw new WaitException(waitsFor, error.Message, error.Advice);
+            throw new JoinWaitException(waitsFor, error.Message, error.Advice);
         }
     }
 
@@ -200,11 +200,11 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         (string name, Lineage? first) = Array.Find(members, each => each.Lineage is not null);
         if (Array.Find(members, each => Lineage.Differ(first, each.Lineage)) is (string other, { } second))
         {
-            throw new WaitException("waiting, because there are two clusters with the same id",
+            throw new JoinWaitException("waiting, because there are two clusters with the same id",
                 $"{name} has lineage {first}, and {other} {second}", Lineage.Advice);
         }
     }
 
-    private static WaitException NoQuorum(string cause) =>
+    private static JoinWaitException NoQuorum(string cause) =>
         new("waiting for the cluster to have a quorum", cause, "check the network", mayLackQuorum: true);
 }

@@ -10,8 +10,8 @@ namespace Quorate.Replication.Joining;
 /// and then has a learner promoted to a voter.
 /// </summary>
 /// <param name="admitted">
-/// Completes when the checks after a cold start (see <see cref="RunGate.AdmitAsync"/>) have allowed the member to keep running,
-/// or have ended it.
+/// Completes when the checks after a cold start (see <see cref="RivalClusterGuard.AdmitAsync"/>) have allowed the member to keep
+/// running, or have ended it.
 /// </param>
 internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
     Task admitted)
@@ -19,16 +19,16 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     private readonly MemberOptions _options = member.Options;
     private readonly MemberLog _log = new(member.Options.Log) { LocalId = member.Id.ToString("x") };
     private readonly ClusterFinder _finder = new(network, transport);
-    private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, member.Options, network) : null;
+    private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, member.Options, network) : null;
 
     /// <summary>
     /// Completes when the record matches the flags, or when the member ends. Later differences are not corrected, because an
     /// operator may change a member's peer URLs in the cluster before moving the member there.
     /// </summary>
     public Task RunAsync() => _options.Supervisor.RunAsync("join-completion",
-        () => new StepLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
+        () => new JoinRetryLoop(_options, _log) { Stuck = Report }.RunAsync(StepAsync, member.Ending), member.Ending);
 
-    private void Report(WaitException? wait) => member.Findings.Report("join-completion", wait is null ? []
+    private void Report(JoinWaitException? wait) => member.Findings.Report("join-completion", wait is null ? []
         : [new Concern(ConcernKind.JoinWaits, member.Id, $"{_options.Name} is {wait.Message}: {wait.Explanation}")]);
 
     private async Task<bool> StepAsync()
@@ -50,7 +50,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
 
         if (own is not null && !HasMoved(own) && (!own.IsLearner || settings.StaysLearner))
         {
-            SpareCopy.In(_options).Keep();
+            SpareDataFiles.In(_options).Keep();
             _log.Info($"this member is a {(own.IsLearner ? "learner" : "voter")} of its cluster", _log.Local);
             return true;
         }
@@ -92,7 +92,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
 
     private bool HasMoved(ClusterMember record) => !record.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls);
 
-    private WaitException CatchingUp() => new("waiting for this member to catch up with its cluster", member.LeaderId == 0
+    private JoinWaitException CatchingUp() => new("waiting for this member to catch up with its cluster", member.LeaderId == 0
         ? "it knows no leader"
         : string.Join("; ", transport.Transfers.Prepend($"it has applied {member.AppliedIndex} entries")));
 
@@ -110,7 +110,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
         answers.RemoveAll(answer => answer.ClusterId != member.ClusterId);
         if (answers.Count == 0)
         {
-            throw Preflight.FindWrongFlag(failures) ?? new WaitException("waiting for a voter of this cluster to respond",
+            throw MemberSettingsCheck.FindWrongFlag(failures)
+                ?? new JoinWaitException("waiting for a voter of this cluster to respond",
                 string.Join("; ", failures.Select(each => $"{each}").Concat(strangers)), "check --join", mayLackQuorum: true);
         }
 
@@ -121,7 +122,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             && await _finder.AskPeerAsync(voter, member.Ending).ConfigureAwait(false) is var answer
             && answer?.IsOf(member.ClusterId, member.Lineage) != true)
         {
-            throw new WaitException("waiting for a voter with this member's cluster lineage",
+            throw new JoinWaitException("waiting for a voter with this member's cluster lineage",
                 answer is null ? $"{voter.Label} does not respond" : $"{voter.Label} has lineage {answer.Lineage}",
                 answer is null ? null : Lineage.Advice);
         }
@@ -134,7 +135,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
         if (listed.IsLearner && !member.Cluster.IsAtLeast(7))
         {
             // Some patches of etcd up to 3.6 take a learner for a voter after an update (spec 04 §8.6).
-            throw WaitException.ForOperator("a learner cannot change its peer URL before etcd 3.7",
+            throw JoinWaitException.ForOperator("a learner cannot change its peer URL before etcd 3.7",
                 $"the cluster knows it as {listed.Label}",
                 $"run `etcdctl member remove {listed.HexId}`, move {_options.DataDirectory} away, and start it again");
         }
@@ -144,7 +145,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             string urls = string.Join(',', _options.PeerUrls);
             string update = settings.GetCertificateError?.Invoke() is not null ? ""
                 : $". If the others can use that URL, run `etcdctl member update {listed.HexId} --peer-urls={urls}`";
-            throw WaitException.ForOperator("the new peer URL of this member may not work",
+            throw JoinWaitException.ForOperator("the new peer URL of this member may not work",
                 $"the cluster knows it as {listed.Label}; {urls}: {fault}",
                 $"correct --initial-advertise-peer-urls or the peer certificate{update}");
         }
@@ -165,7 +166,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
         if (moved.PeerUrls.AreOnLoopback()
             && !listing.Members.All(each => each.Id == member.Id || each.PeerUrls.AreOnLoopback()))
         {
-            return Preflight.Loopback;
+            return MemberSettingsCheck.Loopback;
         }
 
         // For a cluster of one, check only the certificate. It can always correct its URL later, and a test call could fail

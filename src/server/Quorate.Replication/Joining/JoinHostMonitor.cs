@@ -9,12 +9,12 @@ using Member = Quorate.Server.Replication.Member;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Polls the hosts at the URLs of --join while a member runs, and passes their responses to the <see cref="RunGate"/>, which ends
-/// the member if another cluster has replaced its own. It also reports what would prevent this member from rejoining after a lost
-/// disk, and what prevents waiting hosts from joining now.
+/// Polls the hosts at the URLs of --join while a member runs, and passes their responses to the <see cref="RivalClusterGuard"/>,
+/// which ends the member if another cluster has replaced its own. It also reports what would prevent this member from rejoining
+/// after a lost disk, and what prevents waiting hosts from joining now.
 /// </summary>
 internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoinNetwork network, IPeerTransport transport,
-    RunGate gate)
+    RivalClusterGuard gate)
 {
     private const int TicksPerRound = 30;
     private const int TicksAfterChange = 8;
@@ -159,12 +159,12 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
             // No endpoint of --join has answered. Report that only if it was so in two rounds in a row while all voters were
             // connected; otherwise the members there may just be down.
             string alone = string.Join("; ", failures.Select(each => $"{each}").Prepend("its --join leads to no other voter"));
-            return Preflight.FindWrongFlag(failures)?.Explanation
+            return MemberSettingsCheck.FindWrongFlag(failures)?.Explanation
                 ?? (wasAlone && _wasAlone ? $"{alone}. List the client URLs of the current members in --join" : null);
         }
 
         RemoteCluster[] told = [.. voters.Select(voter => member.PeerReports.ResponseOf(voter.Id)).OfType<RemoteCluster>()];
-        return new Preflight(settings, _options, network).FindProblem([endpoint], told)?.Explanation
+        return new MemberSettingsCheck(settings, _options, network).FindProblem([endpoint], told)?.Explanation
             ?? await FindRefusalAsync(endpoint).ConfigureAwait(false);
     }
 
@@ -188,7 +188,7 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
         }
         catch (JoinFlagException error)
         {
-            refusal = Preflight.FindWrongFlag([new EndpointResult<MemberListing>(endpoint, null, error)])?.Explanation;
+            refusal = MemberSettingsCheck.FindWrongFlag([new EndpointResult<MemberListing>(endpoint, null, error)])?.Explanation;
         }
         catch (EtcdException)
         {

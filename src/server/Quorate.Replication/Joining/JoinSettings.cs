@@ -38,5 +38,5 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     public EmptyDirectoryWatcher? EmptyDirectoryWatcher { get; init; }
 
     /// <summary>The state that earlier starts of the member in this process have left; null if this is the first.</summary>
-    public ProcessState? Run { get; init; }
+    public HostDrainState? Run { get; init; }
 }

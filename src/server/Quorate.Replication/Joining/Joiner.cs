@@ -38,7 +38,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private readonly Lock _gate = new();
     private volatile string? _obstacle = "is reading its data directory";
     private volatile EmptyDirectoryWatcher? _directory;
-    private volatile WaitException? _stuck;
+    private volatile JoinWaitException? _stuck;
     private bool _takesRequests;
     private (int Size, TaskCompletionSource<int> Voters)? _request;
 
@@ -67,7 +67,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// </summary>
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
-        SpareCopy.In(_options).FinishDiscarding();
+        SpareDataFiles.In(_options).FinishDiscarding();
         if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
@@ -90,7 +90,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <param name="factory">Made from the result of <see cref="PrepareAsync"/>.</param>
     public async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified, CancellationToken cancellation)
     {
-        var gate = new RunGate(settings, _options, network, transport);
+        var gate = new RivalClusterGuard(settings, _options, network, transport);
         if (factory.Options is { Enrolled: null, InitialCluster: [] })
         {
             BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
@@ -122,7 +122,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         if (stopped.HasHandedOver || (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped)))
         {
-            SpareCopy.In(stopped.Options).Discard();
+            SpareDataFiles.In(stopped.Options).Discard();
             return stopped.Id;
         }
 
@@ -131,12 +131,12 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return 0;
         }
 
-        SpareCopy.In(stopped.Options).DeleteLog();
+        SpareDataFiles.In(stopped.Options).DeleteLog();
         return stopped.Id;
     }
 
     /// <summary>Whether a member joined as a spare, and has not yet learned that it was promoted to a voter.</summary>
-    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareCopy.In(member.Options).IsOf(member.Id);
+    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareDataFiles.In(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>
@@ -180,7 +180,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     private void RecordVersion(Version version) =>
         _options.Record.Joined.Write(version.ToString(2), $"{_options.Random.NextInt64():x16}");
 
-    private string? FindOtherData() => _options.FencesSiblings ? new SiblingDirectories(_options).DescribeData() : null;
+    private string? FindOtherData() => _options.FencesSiblings ? new SiblingDirectoryGuard(_options).DescribeData() : null;
 
     private string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 
@@ -190,7 +190,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         MemberOptions? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
-        var loop = new StepLoop(_options, _log) { Stuck = wait => _stuck = wait };
+        var loop = new JoinRetryLoop(_options, _log) { Stuck = wait => _stuck = wait };
         try
         {
             await loop.RunAsync(async () =>
@@ -202,7 +202,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState(IsStarting, takesRequests: false);
             await loop.RunAsync(async () => await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false) ? true
-                : throw WaitException.ForOperator(appeared.Message,
+                : throw JoinWaitException.ForOperator(appeared.Message,
                     $"the files in {_options.DataDirectory} or {_options.LogDirectory} are unreadable, new or incomplete",
                     "restart this member when its disks are mounted, any copy or restore has finished, and it owns the files"),
                 cancellation).ConfigureAwait(false);
@@ -234,8 +234,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return await registration.StepAsync(_finder, answers, cancellation).ConfigureAwait(false);
         }
 
-        if ((new Preflight(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
-            ?? Preflight.FindWrongFlag(failures)) is { } problem)
+        if ((new MemberSettingsCheck(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])
+            ?? MemberSettingsCheck.FindWrongFlag(failures)) is { } problem)
         {
             SetState($"cannot join: {problem.Explanation}", takesRequests: false);
             throw problem;
@@ -252,7 +252,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         string remedy = FindCallers() is null
             ? "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, "
             : "members of a cluster call this one, so ";
-        throw new WaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
+        throw new JoinWaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
             FindOtherData() ?? $"{remedy}check --join", mayLackQuorum: FindOtherData() is null);
     }
 

@@ -37,9 +37,9 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// </summary>
     private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
 
-    private readonly Preflight _preflight = new(settings, options, network);
-    private readonly LearnerClaim _claim = new(options);
-    private readonly Candidacy? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
+    private readonly MemberSettingsCheck _preflight = new(settings, options, network);
+    private readonly OwnLearnerTracker _claim = new(options);
+    private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
 
     /// <summary>
     /// Whether this process has removed its own former id. Another member with the same name is then no obstacle to joining
@@ -51,7 +51,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// <summary>The id of a learner that is listed as not started, but has run at this URL before; 0 for none.</summary>
     public ulong SpentId { get; init; }
 
-    /// <inheritdoc cref="Candidacy.IdleAsync"/>
+    /// <inheritdoc cref="SpareOfferSender.IdleAsync"/>
     public Task IdleAsync(CancellationToken cancellation) => _candidacy?.IdleAsync(cancellation) ?? Task.CompletedTask;
 
     /// <summary>Takes one step. Returns the options for the first start if that is the next step; otherwise null.</summary>
@@ -80,7 +80,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         {
             start = await CheckAsync(finder, listing, own, cancellation).ConfigureAwait(false);
         }
-        catch (WaitException failed) when (own is null && _candidacy is not null)
+        catch (JoinWaitException failed) when (own is null && _candidacy is not null)
         {
             await _candidacy.ReportAsync(failed, listing, answers, cancellation).ConfigureAwait(false);
             throw;
@@ -118,7 +118,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
 
         if (_candidacy is not null)
         {
-            SpareCopy.In(options).Begin(own.Id);
+            SpareDataFiles.In(options).Begin(own.Id);
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
@@ -132,7 +132,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     {
         if (own is null && _claim.IsPausing)
         {
-            throw new WaitException(WaitsForCall,
+            throw new JoinWaitException(WaitsForCall,
                 $"no call arrived at {string.Join(',', options.PeerUrls)}, so it has withdrawn and will retry", Remedy);
         }
 
@@ -145,7 +145,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             await finder.ConfirmAsync(listing, HasOwnUrl, cancellation).ConfigureAwait(false);
         if (options.FencesSiblings)
         {
-            new SiblingDirectories(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
+            new SiblingDirectoryGuard(options).CheckJoin(voters.Select(each => each.Answer.Lineage));
         }
 
         if (own is null)
@@ -173,13 +173,15 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         _candidacy?.Capacity = capacity;
         if (capacity.Obstacle.Length > 0)
         {
-            throw WaitException.ForOperator("this member would stop the writes of its cluster", capacity.Obstacle, remedy: null);
+            throw JoinWaitException.ForOperator("this member would stop the writes of its cluster", capacity.Obstacle,
+                remedy: null);
         }
 
         if (_candidacy is null && capacity.Doubt.Length > 0
             && options.Time.GetElapsedTime(_doubtedSince ??= options.Time.GetTimestamp()) < s_doubtTime)
         {
-            throw new WaitException("waiting for disk space", capacity.Doubt, "free some space; after a minute, it tries anyway");
+            throw new JoinWaitException("waiting for disk space", capacity.Doubt,
+                "free some space; after a minute, it tries anyway");
         }
     }
 
@@ -291,28 +293,28 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         {
             if (!_mayShareName && listing.Members.FirstOrDefault(member => member.Name == options.Name) is { } namesake)
             {
-                throw WaitException.ForOperator(Clash, $"{namesake.Label} has the name of this member, which is at {urls}",
+                throw JoinWaitException.ForOperator(Clash, $"{namesake.Label} has the name of this member, which is at {urls}",
                     $"change --name; or to replace that member, run `etcdctl member replace {options.Name} --peer-urls={urls}`");
             }
         }
         else if ((own.IsStarted && own.Name != options.Name) || !own.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
         {
-            throw WaitException.ForOperator(Clash,
+            throw JoinWaitException.ForOperator(Clash,
                 $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",
                 $"if it is gone, run `etcdctl member remove {own.HexId}`; otherwise change --initial-advertise-peer-urls");
         }
     }
 
     /// <summary>
-    /// Throws a <see cref="WaitException"/> if other learners use up the cluster's learner limit. Members that join at the same
-    /// time thus take turns.
+    /// Throws a <see cref="JoinWaitException"/> if other learners use up the cluster's learner limit. Members that join at the
+    /// same time thus take turns.
     /// </summary>
     private void CheckTurn(MemberListing listing)
     {
         ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];
         if (learners.Length >= Math.Max(options.MaxLearners, 1))
         {
-            throw new WaitException("waiting to join, because the cluster has reached its learner limit",
+            throw new JoinWaitException("waiting to join, because the cluster has reached its learner limit",
                 string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
                 $"if this persists, promote it, run `etcdctl member remove {learners[0].HexId}`, or raise --max-learners on all "
                 + "members");
@@ -328,13 +330,13 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     {
         if (await finder.AskPeerAsync(own, cancellation).ConfigureAwait(false) is not null)
         {
-            throw new WaitException("waiting, because another running member responds at the peer URL of this member",
+            throw new JoinWaitException("waiting, because another running member responds at the peer URL of this member",
                 $"{own.Label} responds", "stop that member, or give this one another --name and --initial-advertise-peer-urls");
         }
 
         if (!network.CalledIds.Contains(own.Id))
         {
-            throw new WaitException(WaitsForCall, $"no call for {own.Label} arrives here",
+            throw new JoinWaitException(WaitsForCall, $"no call for {own.Label} arrives here",
                 own.IsStarted ? Remedy : $"{Remedy}; if the URL is wrong, also run `etcdctl member remove {own.HexId}`");
         }
     }
@@ -342,7 +344,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     private async Task<Version> ChooseVersionAsync(ClusterFinder finder, ClusterMember voter, CancellationToken cancellation)
     {
         Version cluster = await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false)
-            ?? throw new WaitException("waiting for the version of the cluster", $"{voter.Label} does not report it");
+            ?? throw new JoinWaitException("waiting for the version of the cluster", $"{voter.Label} does not report it");
         if (cluster < s_oldest || cluster > options.CompatVersion)
         {
             throw new BootstrapException("incompatible with current running cluster")

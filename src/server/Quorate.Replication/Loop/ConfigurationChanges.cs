@@ -10,7 +10,7 @@ namespace Quorate.Replication.Loop;
 /// Proposes the membership changes that were requested on this member, and passes applied changes to the consensus core. Only the
 /// member loop uses this class.
 /// </summary>
-internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, ILoopCallbacks owner, WaitingCalls calls)
+internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, ILoopCallbacks owner, PendingCallExpiry calls)
 {
     private const int MaxAttempts = 4;
 

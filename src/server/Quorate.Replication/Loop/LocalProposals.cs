@@ -12,7 +12,7 @@ namespace Quorate.Replication.Loop;
 /// Gives the proposals of this member's callers to the core, in the order that the <see cref="ProposalQueue"/> decides, and
 /// repeats those that were lost with a leader. Only the member loop uses this class.
 /// </summary>
-internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCallbacks owner, WaitingCalls calls)
+internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCallbacks owner, PendingCallExpiry calls)
 {
     private const int MaxEntriesInProposal = 4096;
     private const int MaxForwardedBytes = 512 * 1024;

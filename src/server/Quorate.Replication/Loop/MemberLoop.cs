@@ -41,7 +41,7 @@ internal sealed class MemberLoop : Worker
     private readonly WalWriter _writer;
     private readonly Applier _applier;
     private readonly ReadIndexBatcher _reads;
-    private readonly WaitingCalls _calls;
+    private readonly PendingCallExpiry _calls;
     private readonly LocalProposals _proposals;
     private readonly ConfigurationChanges _changes;
     private readonly ForwardedProposals _forwarded;
@@ -67,7 +67,7 @@ internal sealed class MemberLoop : Worker
         _writer = writer;
         _applier = applier;
         _reads = reads;
-        _calls = new WaitingCalls(local, node, reads);
+        _calls = new PendingCallExpiry(local, node, reads);
         _proposals = new LocalProposals(local, node, owner, _calls);
         _changes = new ConfigurationChanges(local, node, owner, _calls);
         _forwarded = new ForwardedProposals(local, node, _proposals, _changes);

@@ -42,12 +42,12 @@ internal sealed class ProposalFlow
             return proposal.Cost;
         }
 
-        return proposal.Cost + (_applyCost ?? (UnderWay == 0 ? MinApplyCost : LogWindow.MinSize));
+        return proposal.Cost + (_applyCost ?? (UnderWay == 0 ? MinApplyCost : ProposalWindow.MinSize));
     }
 
     /// <summary>Records how long an open-ended proposal took to apply. The estimate rises at once, and falls in steps.</summary>
     public void NoteApplyTime(TimeSpan time) =>
-        _applyCost = Math.Max(EntryCost.Of(time), Math.Max(MinApplyCost, (_applyCost ?? LogWindow.MinSize) / 2));
+        _applyCost = Math.Max(EntryCost.Of(time), Math.Max(MinApplyCost, (_applyCost ?? ProposalWindow.MinSize) / 2));
 
     /// <summary>Frees the memory of waiting proposals whose calls have ended.</summary>
     public void RemoveFinished()

@@ -5,10 +5,10 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Decides which proposal enters the log next. The <see cref="LogWindow"/> limits the work that is proposed and not yet applied.
-/// Other proposals wait here, in one <see cref="ProposalFlow"/> for each caller and kind, and the flow that has used the least
-/// has the next turn (start-time fair queueing). A flow with little in flight bypasses the window, which is called an express
-/// turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCost"/>.
+/// Decides which proposal enters the log next. The <see cref="ProposalWindow"/> limits the work that is proposed and not yet
+/// applied. Other proposals wait here, in one <see cref="ProposalFlow"/> for each caller and kind, and the flow that has used the
+/// least has the next turn (start-time fair queueing). A flow with little in flight bypasses the window, which is called an
+/// express turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCost"/>.
 /// </summary>
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProposal> mayPropose)
@@ -20,13 +20,13 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     private const long MaxExpressOfFlow = 32 * 1024;
 
     /// <summary>The limit on the total cost of unapplied proposals that have bypassed the window.</summary>
-    private const long MaxExpress = LogWindow.MinSize;
+    private const long MaxExpress = ProposalWindow.MinSize;
 
     private readonly Dictionary<(Account?, ProposalKind), ProposalFlow> _flows = [];
     private readonly PriorityQueue<ProposalFlow, long> _turns = new();
     private readonly Queue<Turn> _express = new();
     private readonly Queue<(Turn Turn, long Since)> _underWay = new();
-    private readonly LogWindow _window = new(() => options.MaxEntryBytes / 4);
+    private readonly ProposalWindow _window = new(() => options.MaxEntryBytes / 4);
     private readonly TimeProvider _time = options.Time;
 
     /// <summary>

@@ -21,7 +21,7 @@ namespace Quorate.Replication.Loop;
 /// A read that joined a running round, or accepted a late answer to an earlier one, could miss a write that had already been
 /// acknowledged.
 /// </remarks>
-internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedWaiters waiters, TimeProvider time)
+internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedIndexWaiters waiters, TimeProvider time)
 {
     private static readonly TimeSpan s_retry = TimeSpan.FromMilliseconds(500);
 

@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Membership;
 
-/// <summary>One text file of a <see cref="MemberRecord"/>. Changes are durable, and a crash leaves none half done.</summary>
+/// <summary>One text file of a <see cref="MemberMarkerFiles"/>. Changes are durable, and a crash leaves none half done.</summary>
 internal sealed class MarkerFile(IFileSystem files, string directory, string name)
 {
     private const int MaxLength = 64 * 1024;

@@ -10,7 +10,7 @@ internal sealed class CompletionRunner(bool inline)
 {
     /// <summary>
     /// The number of continuations that one work item of the thread pool runs. Their responses to the same client are sent in one
-    /// socket write (see <see cref="ThreadBatch"/>), which saves more time than running them on several threads would.
+    /// socket write (see <see cref="DeferredActionBatch"/>), which saves more time than running them on several threads would.
     /// </summary>
     private const int BatchSize = 128;
 
@@ -58,7 +58,7 @@ internal sealed class CompletionRunner(bool inline)
 
     private static void Run(IEnumerable<PendingCall> finished)
     {
-        ThreadBatch.Begin();
+        DeferredActionBatch.Begin();
         try
         {
             foreach (PendingCall pending in finished)
@@ -68,7 +68,7 @@ internal sealed class CompletionRunner(bool inline)
         }
         finally
         {
-            ThreadBatch.End();
+            DeferredActionBatch.End();
         }
     }
 

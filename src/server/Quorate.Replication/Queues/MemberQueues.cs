@@ -6,7 +6,7 @@ internal sealed class MemberQueues
     public MemberQueues(bool hasThreads)
     {
         Completions = new CompletionRunner(inline: !hasThreads);
-        Waiters = new AppliedWaiters(Completions);
+        Waiters = new AppliedIndexWaiters(Completions);
     }
 
     public Inbox Inbox { get; } = new();
@@ -15,7 +15,7 @@ internal sealed class MemberQueues
 
     public CommitTimes CommitTimes { get; } = new();
 
-    public AppliedWaiters Waiters { get; }
+    public AppliedIndexWaiters Waiters { get; }
 
     public CompletionRunner Completions { get; }
 }

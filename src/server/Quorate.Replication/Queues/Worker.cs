@@ -81,7 +81,7 @@ internal abstract class Worker
     {
         if (_thread is not null && IsShort)
         {
-            ThreadBatch.Do(_runOnCaller);
+            DeferredActionBatch.Do(_runOnCaller);
         }
         else if (Interlocked.Exchange(ref _signal, 1) == 0)
         {
@@ -123,14 +123,14 @@ internal abstract class Worker
             _callerThread = Thread.CurrentThread;
         }
 
-        ThreadBatch.Begin();
+        DeferredActionBatch.Begin();
         try
         {
             WorkOnCaller();
         }
         finally
         {
-            ThreadBatch.End();
+            DeferredActionBatch.End();
         }
     }
 
@@ -247,10 +247,10 @@ internal abstract class Worker
             {
                 Volatile.Write(ref _signal, 0);
                 Interlocked.MemoryBarrier();
-                ThreadBatch.Begin();
+                DeferredActionBatch.Begin();
                 BeginStep();
                 Work();
-                ThreadBatch.End();
+                DeferredActionBatch.End();
                 Volatile.Write(ref _stepBegan, 0);
                 Sleep();
             }

@@ -33,7 +33,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     /// <summary>
     /// Limits the renewals that are forwarded one by one, because each of them occupies a connection to the leader.
     /// </summary>
-    private readonly SlowStart _connections = new(local.Options.Time, local.ContinuationOptions);
+    private readonly SlowStartLimiter _connections = new(local.Options.Time, local.ContinuationOptions);
 
     public async Task<long> RenewAsync(long id, ICall? call, CancellationToken cancellation)
     {

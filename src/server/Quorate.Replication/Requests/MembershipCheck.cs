@@ -27,7 +27,7 @@ internal sealed class MembershipCheck(MemberContext local)
     {
         ClusterView view = local.Cluster;
         EtcdException? Rule(Func<ulong, bool> isUp) =>
-            _options.StrictReconfigCheck ? QuorumRules.CheckAdd(view, member.IsLearner, isUp) : null;
+            _options.StrictReconfigCheck ? QuorumChangeRules.CheckAdd(view, member.IsLearner, isUp) : null;
         return member.IsLearner ? Refused("add", member.Describe(), Rule(local.IsConnected))
             : CheckOwnUrl(view, member) ?? Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
                 ?? await AskVotersAsync("add", member.Describe(), [local.Id], Rule, cancellation).ConfigureAwait(false);
@@ -38,8 +38,9 @@ internal sealed class MembershipCheck(MemberContext local)
     {
         ClusterView view = local.Cluster;
         return !_options.StrictReconfigCheck ? null
-            : Refused("remove", $"{id:x}", QuorumRules.CheckRemove(view, id, IsConnectedLongEnough, local.IsConnected(id)))
-                ?? await AskVotersAsync("remove", $"{id:x}", [local.Id, id], isUp => QuorumRules.CheckRemaining(view, id, isUp),
+            : Refused("remove", $"{id:x}", QuorumChangeRules.CheckRemove(view, id, IsConnectedLongEnough, local.IsConnected(id)))
+                ?? await AskVotersAsync("remove", $"{id:x}", [local.Id, id],
+                    isUp => QuorumChangeRules.CheckRemaining(view, id, isUp),
                     cancellation).ConfigureAwait(false);
     }
 
@@ -58,9 +59,10 @@ internal sealed class MembershipCheck(MemberContext local)
         ClusterView view = local.Cluster;
         if (single.Type == ConfChangeType.RemoveNode)
         {
-            EtcdException? refusal = QuorumRules.CheckRemove(view, single.NodeId, local.IsConnected,
+            EtcdException? refusal = QuorumChangeRules.CheckRemove(view, single.NodeId, local.IsConnected,
                 local.IsConnected(single.NodeId))
-                ?? (node.Role == RaftRole.Leader ? QuorumRules.CheckRemaining(view, single.NodeId, local.IsConnected) : null);
+                ?? (node.Role == RaftRole.Leader ? QuorumChangeRules.CheckRemaining(view, single.NodeId, local.IsConnected)
+                    : null);
             return Refused("remove", single.NodeId.ToString("x"), _options.StrictReconfigCheck ? refusal : null);
         }
 
@@ -90,7 +92,7 @@ internal sealed class MembershipCheck(MemberContext local)
             }
 
             return PromotionCheck.CheckUndisputed(view, single.NodeId) ?? Refused("promote", single.NodeId.ToString("x"),
-                _options.StrictReconfigCheck ? QuorumRules.CheckPromote(view, local.IsConnected) : null);
+                _options.StrictReconfigCheck ? QuorumChangeRules.CheckPromote(view, local.IsConnected) : null);
         }
 
         if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
@@ -101,7 +103,7 @@ internal sealed class MembershipCheck(MemberContext local)
         }
 
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
-            ? QuorumRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
+            ? QuorumChangeRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
 
     /// <summary>
@@ -157,7 +159,7 @@ internal sealed class MembershipCheck(MemberContext local)
         }
 
         refusal = refusal.With(local.Findings.All.FirstOrDefault(each => each.Kind == ConcernKind.OtherCluster)?.Text
-            ?? QuorumRules.Explain(local.Cluster, answers ?? local.IsConnected, IsConnectedLongEnough));
+            ?? QuorumChangeRules.Explain(local.Cluster, answers ?? local.IsConnected, IsConnectedLongEnough));
         LogRefusal(change, requested, refusal);
         return refusal;
     }

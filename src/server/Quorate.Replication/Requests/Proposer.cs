@@ -131,7 +131,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             throw EtcdErrors.RequestIsTooLarge;
         }
 
-        Memory<byte> data = EntryMemory.Allocate(size);
+        Memory<byte> data = EntryAllocator.Allocate(size);
         request.WriteTo(data.Span);
         long cost = EntryCost.Of(size, KeysOf(request));
         return Enqueue(new PendingProposal

@@ -25,7 +25,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberState _state = local.State;
     private readonly MemberLifetime _lifetime = local.Lifetime;
-    private readonly AppliedWaiters _waiters = local.Queues.Waiters;
+    private readonly AppliedIndexWaiters _waiters = local.Queues.Waiters;
     private readonly Inbox _inbox = local.Inbox;
 
     /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>

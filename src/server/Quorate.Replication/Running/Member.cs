@@ -139,9 +139,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public string SnapshotDirectory => Options.SnapshotDirectory;
 
-    ClusterVerdict IMember.Verdict => LocalVerdict.Of(_local, _parts.ReplicatedState, Stalls);
+    ClusterVerdict IMember.Verdict => LocalClusterHealth.Of(_local, _parts.ReplicatedState, Stalls);
 
-    Protocol.Verdicts.ContactListResponse IMember.Report => LocalVerdict.Report(_local, _parts.ReplicatedState, Stalls);
+    Protocol.Verdicts.ContactListResponse IMember.Report => LocalClusterHealth.Report(_local, _parts.ReplicatedState, Stalls);
 
     Lineage? IPeerHandler.Lineage => Lineage;
 
@@ -236,7 +236,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation)
     {
-        var call = new CallbackProposal(proposer);
+        var call = new ProposalCallbackAdapter(proposer);
         _local.Supervisor.Observe("call", call.ReportAsync(_proposer.Propose(request, call, cancellation)));
     }
 

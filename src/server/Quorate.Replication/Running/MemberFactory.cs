@@ -28,7 +28,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
     public MemberOptions Options { get; set; } = given with
     {
         Files = new ReservingFileSystem(given.Files,
-            new DiskSpace(given.Files, given.SnapshotDirectory, given.LogDirectory) { KeepsOldLog = given.MaxWals == 0 }),
+            new DiskSpaceReserve(given.Files, given.SnapshotDirectory, given.LogDirectory) { KeepsOldLog = given.MaxWals == 0 }),
         Heap = new HeapPlan(given.HeapLimit, given.MemoryBytes),
         Supervisor = given.Supervisor == Supervisor.Default ? new(given.Log, given.Time) : given.Supervisor,
     };
@@ -43,7 +43,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
             IsRestart = start.IsRestart,
         };
         var parts = new MemberParts(local, start);
-        WalSpace.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
+        WalShortener.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
             () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
         _opened = null;
         return (parts, start);

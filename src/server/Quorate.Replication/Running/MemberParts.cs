@@ -57,7 +57,7 @@ internal sealed class MemberParts
         var loop = new MemberLoop(local, node, LoopCallbacks, batcher, writer, applier);
         Workers = new MemberWorkers(local, loop, writer, applier, committer);
         Peers = new PeerConnections(local, LostDataCheck);
-        var seats = new SeatChanges(local, Proposer);
+        var seats = new SeatChangeProposer(local, Proposer);
         SpareOfferHandler = new SpareOfferHandler(local, seats, Reads, MembershipRequests, stores);
         DrainHandler = new DrainHandler(local, seats, Reads);
         Leadership = new LeadershipTransfer(local);

@@ -34,7 +34,7 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
     {
         if (_options.HasThreads)
         {
-            local.Disk.Wait.Pause = () => !local.Lifetime.IsEnding && !local.Ending.WaitHandle.WaitOne(SpaceWait.Interval);
+            local.Disk.Wait.Pause = () => !local.Lifetime.IsEnding && !local.Ending.WaitHandle.WaitOne(DiskFullRetry.Interval);
             foreach (Worker worker in _workers)
             {
                 worker.StartThread();

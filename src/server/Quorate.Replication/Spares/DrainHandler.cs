@@ -15,7 +15,7 @@ namespace Quorate.Replication.Spares;
 /// Responds to "member drain": records that a host is to leave, and says whether it can be destroyed yet. It does not move the
 /// host's seat. <see cref="SpareOfferHandler"/> does that when a spare next offers itself.
 /// </summary>
-internal sealed class DrainHandler(MemberContext local, SeatChanges changes, ReadBarrier reads)
+internal sealed class DrainHandler(MemberContext local, SeatChangeProposer changes, ReadBarrier reads)
 {
     /// <summary>
     /// The voters that are being drained, by name. They are kept briefly after their removal, so that the leader can still check

@@ -9,7 +9,7 @@ namespace Quorate.Replication.Spares;
 /// Ends a <see cref="SeatHandover"/> in which both members vote, by removing the predecessor, or the successor if that has
 /// failed. The leader does this by itself, so that a crash of the spare or of "member drain" cannot leave an extra voter behind.
 /// </summary>
-internal sealed class HandoverCompletion(MemberContext local, SeatChanges changes)
+internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer changes)
 {
     /// <summary>
     /// A successor that is still connected, but not ready to serve after this time, is removed. An unfinished handover would
@@ -63,7 +63,7 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChanges change
         var up = (await local.AskOthersAsync(view.Voters, local.Ending).ConfigureAwait(false)).Where(answer => answer.IsSound)
             .ToDictionary(answer => answer.Member.Id, answer => answer.Cluster!.Report);
         bool IsUp(ulong id) => id == local.Id || (up.ContainsKey(id) && local.IsConnected(id));
-        bool CanGo(ClusterMember voter) => QuorumRules.CheckRemaining(view, voter.Id, IsUp) is null;
+        bool CanGo(ClusterMember voter) => QuorumChangeRules.CheckRemaining(view, voter.Id, IsUp) is null;
         bool isFit = IsUp(successor.Id)
             && up.GetValueOrDefault(successor.Id) is not ({ IsSpare: true } or { IsStarting: true } or { IsApplyStalled: true });
         _unfit = !isFit && _unfit.Of == (successor.Id, local.State.Term) ? _unfit

@@ -104,7 +104,7 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
         // If a voter has the spare's name, the spare may take only that voter's seat, so that no two members get the same name.
         ClusterMember? namesake = Array.Find(_voters, voter => voter.Name == spare.Name);
         if (namesake is null && _voters.Length < spare.Voters
-            && QuorumRules.CheckAdd(view, isLearner: false, local.IsConnected) is null)
+            && QuorumChangeRules.CheckAdd(view, isLearner: false, local.IsConnected) is null)
         {
             return new SeatDecision(IsFree: true, $"the cluster had {_voters.Length} of {spare.Voters} voters");
         }

@@ -15,18 +15,20 @@ namespace Quorate.Replication.Spares;
 /// Responds to the offers of spares. The leader begins a change only during an offer, so nothing happens without a spare.
 /// It keeps no plan: each step follows from the list of members, and is proposed only while that list is current.
 /// </summary>
-internal sealed class SpareOfferHandler(MemberContext local, SeatChanges changes, ReadBarrier reads, MembershipRequests members,
+internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer changes, ReadBarrier reads,
+    MembershipRequests members,
     ReplicatedState stores)
 {
     /// <summary>A spare that is not the best possible choice waits this long, so that a better one can offer itself.</summary>
     private static readonly TimeSpan s_headStart = TimeSpan.FromSeconds(4);
 
     private readonly PromotionCheck _promotion = new(local, reads);
-    private readonly CopyWatch _copy = new(local);
+    private readonly LearnerStallCheck _copy = new(local);
     private (int Count, long Last) _spreads;
     private int _isBusy;
 
-    private bool IsPaused => PauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
+    private bool IsPaused =>
+        SparePauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
 
     /// <summary>How many seats this member has moved to even out the zones. A day without a move resets the count.</summary>
     private int RecentSpreads => local.Options.Time.GetElapsedTime(_spreads.Last).TotalDays < 1 ? _spreads.Count : 0;
@@ -261,7 +263,7 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChanges changes
         byte[] promotion = new ClusterMember(learner.Id, [], "", [], false).ToJson(isPromotion: true);
         await changes.ProposeAsync(view, ConfChangeType.AddNode, learner.Id, promotion, () => isWilling()
                 && (seat.Leaving is null ? view.Voters.Length < spare.Voters
-                    : local.IsConnected(learner.Id) && QuorumRules.CheckPromote(view, local.IsConnected) is null))
+                    : local.IsConnected(learner.Id) && QuorumChangeRules.CheckPromote(view, local.IsConnected) is null))
             .ConfigureAwait(false);
         local.Changes.Record("MemberPromote", $"promoted {spare.Name}, because {seat.Reason}");
     }

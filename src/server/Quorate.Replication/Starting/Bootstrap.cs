@@ -37,7 +37,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         {
             new Fences(options, log).CheckRestart();
             BootstrapResult restarted = await RestartAsync(snapshots, cancellation).ConfigureAwait(false);
-            return await new InterruptedStart(options, log, _checks).FinishAsync(restarted, cancellation).ConfigureAwait(false);
+            return await new FirstStartResumer(options, log, _checks).FinishAsync(restarted, cancellation).ConfigureAwait(false);
         }
 
         if (options.Enrolled is { } enrolled)

@@ -56,7 +56,7 @@ internal sealed record BootstrapResult
     /// </summary>
     public BootstrapResult Forming(IReadOnlyList<ClusterMember> members)
     {
-        (HardState state, Entry[] entries) = FirstEntries.Of(members);
+        (HardState state, Entry[] entries) = InitialLogEntries.Of(members);
         int known = (int)Entries.LastIndex;
         bool IsOther(int index) => !Entries[(ulong)index + 1].Data.Span.SequenceEqual(entries[index].Data.Span);
         if (known > entries.Length || Enumerable.Range(0, known).Any(IsOther))

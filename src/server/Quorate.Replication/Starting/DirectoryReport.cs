@@ -88,7 +88,7 @@ public sealed record DirectoryReport
 
     internal ForcedRecovery Recovery => new(MemberId, Applied ?? Cluster, Pending, State, (LastIndex, LastTerm));
 
-    /// <summary>Whether a recovery cannot continue the log, and makes a <see cref="RebuiltLog"/>.</summary>
+    /// <summary>Whether a recovery cannot continue the log, and makes a <see cref="WalRebuilder"/>.</summary>
     internal bool NeedsNewLog => Damage is not null || Recovery.IsRemoved;
 
     private List<Entry> Entries { get; init; } = [];
@@ -206,7 +206,7 @@ public sealed record DirectoryReport
         ClusterView applied = cluster.View;
         ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
         var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
-        var record = new MemberRecord(LocalFileSystem.Instance, path);
+        var record = new MemberMarkerFiles(LocalFileSystem.Instance, path);
         return new DirectoryReport
         {
             Path = path,

@@ -41,7 +41,7 @@ internal sealed class ForcedRecovery
 
     /// <summary>
     /// Whether the database or the log removes this member. No later entry can undo that, so the member needs a
-    /// <see cref="RebuiltLog"/> first.
+    /// <see cref="WalRebuilder"/> first.
     /// </summary>
     public bool IsRemoved => _applied.Removed.Contains(_own) || Pending(ConfChangeType.RemoveNode).Contains(_own);
 

@@ -39,7 +39,7 @@ public static class RecoveredMember
                 files.DeleteDirectory(wal);
             }
 
-            recovery = RebuiltLog.Write(files, $"{member}/snap", wal, report, report.LastKnown with { PeerUrls = peerUrls });
+            recovery = WalRebuilder.Write(files, $"{member}/snap", wal, report, report.LastKnown with { PeerUrls = peerUrls });
         }
 
         var lineage = new LineageFile(files, member);

@@ -28,8 +28,8 @@ public sealed partial class EtcdApi
     private readonly GrpcDispatcher _dispatcher;
     private readonly Func<JsonGateway> _createGateway;
     private readonly HttpEndpoints _http;
-    private readonly BrowserApi? _browser;
-    private readonly OldClients _oldClients;
+    private readonly ConsoleEndpoints? _browser;
+    private readonly OldClientAdvice _oldClients;
     private Http2Server? _http2;
     private JsonGateway? _gateway;
     private object? _gatewayLock;
@@ -37,12 +37,12 @@ public sealed partial class EtcdApi
     public EtcdApi(ServiceContext context, MemberMetrics metrics)
     {
         _context = context;
-        _oldClients = new OldClients(context);
+        _oldClients = new OldClientAdvice(context);
         _services = new GrpcServices(context);
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
         LimitMetrics.Register(metrics.Registry, context.Limits);
-        _browser = BrowserApi.Create(context, _dispatcher);
+        _browser = ConsoleEndpoints.Create(context, _dispatcher);
         _createGateway = () => new JsonGateway(_services, context, metrics);
     }
 
@@ -77,7 +77,7 @@ public sealed partial class EtcdApi
         if (content != ListenerContent.Http)
         {
             _http2 = new Http2Server(application.Build(),
-                head => mayAnswerDirectly && CallHead.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
+                head => mayAnswerDirectly && GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
                 _context.Options.Http2, _context.AccountFinder)
             {
                 StreamSize = 7 * 1024,
@@ -115,14 +115,14 @@ public sealed partial class EtcdApi
     /// </summary>
     private static bool IsForGrpc(HttpContext context) =>
         HttpProtocol.IsHttp2(context.Request.Protocol)
-            && (context.Features.Get<ITlsConnectionFeature>() is null || CallHead.IsGrpc(context.Request.ContentType));
+            && (context.Features.Get<ITlsConnectionFeature>() is null || GrpcCallHeaders.IsGrpc(context.Request.ContentType));
 
     private static bool IsProbe(string path) => path is "/health" or "/version"
         || path.StartsWith("/livez", StringComparison.Ordinal) || path.StartsWith("/readyz", StringComparison.Ordinal);
 
     private async Task HandleHttpAsync(HttpContext context)
     {
-        if (!await HttpGuard.PassAsync(context, _context) || HttpEndpoints.TryRedirect(context))
+        if (!await HttpAccessCheck.PassAsync(context, _context) || HttpEndpoints.TryRedirect(context))
         {
             return;
         }

@@ -17,7 +17,7 @@ internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> c
     /// <summary>The only page that may connect to other members.</summary>
     private const string Connector = Root + "connect.html";
 
-    private readonly ConcurrentDictionary<string, ConsoleFile?> _files = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, ConsoleAsset?> _files = new(StringComparer.Ordinal);
 
     /// <summary>Handles a request if its path belongs to the console; otherwise returns false.</summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
@@ -40,7 +40,7 @@ internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> c
         headers.Vary = "Accept-Encoding";
         string host = context.Request.Host.Value ?? "";
         string[] origins = path == Connector ? [.. clientUrls().Select(OriginOf).OfType<string>().Distinct()] : [];
-        foreach ((string name, string value) in ConsoleFile.SecurityHeaders(host, context.Request.IsHttps, origins))
+        foreach ((string name, string value) in ConsoleAsset.SecurityHeaders(host, context.Request.IsHttps, origins))
         {
             headers[name] = value;
         }
@@ -79,15 +79,15 @@ internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> c
         Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) && parsed.Scheme is "http" or "https"
             ? parsed.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped) : null;
 
-    private ConsoleFile? Find(string path)
+    private ConsoleAsset? Find(string path)
     {
-        if (_files.TryGetValue(path, out ConsoleFile? known))
+        if (_files.TryGetValue(path, out ConsoleAsset? known))
         {
             return known;
         }
 
         // Paths that do not exist are not kept: anybody may ask for any number of them.
-        ConsoleFile? file = ConsoleFile.Read(path, mode == ConsoleMode.ReadOnly);
+        ConsoleAsset? file = ConsoleAsset.Read(path, mode == ConsoleMode.ReadOnly);
         return file is null ? null : _files.GetOrAdd(path, file);
     }
 }

@@ -137,7 +137,7 @@ public static partial class EtcdProgram
 
         // Tell systemd that the service is ready as soon as the member begins to wait for its cluster. Otherwise systemctl start
         // would block until etcdctl cluster init, which the operator runs only afterwards.
-        var starter = new EtcdServerStarter(options, log) { Waiting = () => InitDaemon.Notify(log) };
+        var starter = new EtcdServerStarter(options, log) { Waiting = () => SystemdNotifier.Notify(log) };
         int? exitCode = null;
         while (exitCode is null)
         {
@@ -173,7 +173,7 @@ public static partial class EtcdProgram
         {
             // The member was removed, so a service manager must not start it again. Notify systemd first, because it takes an
             // exit before the notification for a failure, even with the code 0.
-            InitDaemon.Notify(log);
+            SystemdNotifier.Notify(log);
             return 0;
         }
         catch (DiscoveryException error)
@@ -198,8 +198,8 @@ public static partial class EtcdProgram
 
         await using (server)
         {
-            InitDaemon.Notify(log);
-            server.Supervisor.Run("idle-memory", () => IdleMemory.ReleaseAsync(server.Ending), server.Ending);
+            SystemdNotifier.Notify(log);
+            server.Supervisor.Run("idle-memory", () => IdleMemoryTrimmer.ReleaseAsync(server.Ending), server.Ending);
             await Task.WhenAny(server.Stopped, signalled).ConfigureAwait(false);
             if (signalled.IsCompleted)
             {

@@ -28,7 +28,7 @@ public sealed partial class EtcdServer
     /// For a spare, completes when it has become a voter. Until then it may discard its data and go back to waiting, so it serves
     /// no clients.
     /// </param>
-    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, WaitingPorts waiting, TlsSettings tls,
+    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting, TlsSettings tls,
         OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
@@ -69,7 +69,7 @@ public sealed partial class EtcdServer
         await WaitUnlessStoppedAsync(seated, cancellation).ConfigureAwait(false);
         if (_options.Security.Secret.IsEnforced)
         {
-            await WaitUnlessStoppedAsync(InitialAuthentication.EnableAsync(_member), cancellation).ConfigureAwait(false);
+            await WaitUnlessStoppedAsync(AuthBootstrap.EnableAsync(_member), cancellation).ConfigureAwait(false);
         }
 
         await waiting.HandOverAsync().ConfigureAwait(false);
@@ -85,7 +85,7 @@ public sealed partial class EtcdServer
         while (!_member.IsReady && !_member.Ending.IsCancellationRequested
             && !(_member.IsRestart && _member.Options.Disk?.Wait.Reason is not null))
         {
-            await _member.Ready.WaitAsync(SpaceWait.Interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await _member.Ready.WaitAsync(DiskFullRetry.Interval).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -179,7 +179,7 @@ public sealed partial class EtcdServer
 
     private async Task AnswerDiagnosticsAsync(HttpContext context)
     {
-        if (await HttpGuard.PassAsync(context, _services).ConfigureAwait(false)
+        if (await HttpAccessCheck.PassAsync(context, _services).ConfigureAwait(false)
             && !await DiagnosticPages.TryAnswerAsync(context).ConfigureAwait(false))
         {
             await HttpEndpoints.NotFoundAsync(context).ConfigureAwait(false);

@@ -47,7 +47,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _services = new ServiceContext(member, ComponentOptions.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
         Supervisor.RegisterMetrics(member.Options.Metrics.Registry);
-        BudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
+        MemoryBudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
             .Gauges("quorate_build_info", "Quorate's version and commit, as labels, with the value 1.", "commit", "version")
             .With(QuorateBuild.Current.CommitOrUnknown, QuorateBuild.Current.Version).Set(1);

@@ -31,7 +31,7 @@ namespace Quorate.Server.Hosting;
 /// </summary>
 internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 {
-    private readonly ProcessState _run = new(TimeProvider.System);
+    private readonly HostDrainState _run = new(TimeProvider.System);
 
     /// <summary>
     /// With --join, the flags including the addresses and ports that an earlier attempt has chosen, so that a repeated start uses
@@ -41,7 +41,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
     /// <inheritdoc cref="Joiner.SpentId"/>
     private ulong _spentId;
-    private ChosenHosts? _chosen;
+    private AdvertisedHosts? _chosen;
     private EmptyDirectoryWatcher? _empty;
     private AuditLog? _audit;
     private bool _isEmbedded;
@@ -111,7 +111,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         given.Validate(log);
         if (given.Join.IsUsed)
         {
-            new SpareCopy(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
+            new SpareDataFiles(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
         }
 
         _empty ??= given.Join.IsUsed ? EmptyDirectoryWatcher.Find(given.DataDirectory, given.WalDirectory) : null;
@@ -131,7 +131,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         StartupLogLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
         DataDirectorySetup.Prepare(bound.DataDirectory, log);
-        _audit = await AuditSettings.OpenAsync(bound, log).ConfigureAwait(false);
+        _audit = await AuditLogFactory.OpenAsync(bound, log).ConfigureAwait(false);
         SettingWarnings.Write(bound, log);
         if (bound.Member.MemoryMlock.Value)
         {
@@ -154,7 +154,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
         var supervisor = Supervisor.ForProcess(log);
         var listeners = new HttpListeners(sockets, supervisor, log);
-        PeerCalls? calls = options.Join.IsUsed ? new PeerCalls(TimeProvider.System) : null;
+        AddressedMemberIds? calls = options.Join.IsUsed ? new AddressedMemberIds(TimeProvider.System) : null;
         await using var peers = new PeerListener(transport,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
         peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, "peer", checksAddress: true, log));
@@ -166,7 +166,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             Supervisor = supervisor,
         };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls, transport);
-        await using var waiting = new WaitingPorts(listeners, sockets, tls.Clients, log);
+        await using var waiting = new InterimListeners(listeners, sockets, tls.Clients, log);
         EtcdUrl[] clientUrls = [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value];
         if (joiner is not null && !isInitialized)
         {
@@ -197,7 +197,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             if (settings.FencesSiblings)
             {
-                new SiblingDirectories(settings).Fence();
+                new SiblingDirectoryGuard(settings).Fence();
             }
 
             var lines = new MemberLog(settings.Log);
@@ -245,7 +245,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
-        return SecretUrls.Apply(DefaultHost.Apply(options, log));
+        return ClusterSecretUrls.Apply(DefaultAdvertiseHost.Apply(options, log));
     }
 
     /// <summary>
@@ -288,7 +288,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         return options.With((clustering.InitialCluster, listed));
     }
 
-    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, PeerCalls calls, PeerTransport transport)
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, AddressedMemberIds calls, PeerTransport transport)
     {
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptions.ForJoin(options) with
@@ -299,7 +299,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 && member.SharedSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
             GetCertificateError = () =>
-                CertifiedHost.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
+                CertificateHostName.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
         };
         var network = new JoinNetwork(options.Join, options.UrlsToJoin, prepared.Tls.Join, calls);
         return new Joiner(settings, member, network, transport) { SpentId = _spentId };

@@ -8,7 +8,7 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 
@@ -39,7 +39,7 @@ internal sealed class ClusterHandler(IMember member, IPeerHandler handler, PeerT
 
         // The report is sent even if the request names no sender, because a member that checks whether it may start does not send
         // its ID yet.
-        context.Response.Headers[ReportHeader.Name] = ReportHeader.Format(member.Report);
+        context.Response.Headers[MemberReportHeader.Name] = MemberReportHeader.Format(member.Report);
 
         if (member.Divergence.Reason is not null)
         {

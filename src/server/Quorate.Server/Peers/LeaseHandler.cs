@@ -5,7 +5,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Leases;
 using Quorate.Replication.Requests;
 using Quorate.Server.Replication;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 

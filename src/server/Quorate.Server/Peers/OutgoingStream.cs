@@ -40,9 +40,9 @@ internal sealed class OutgoingStream : IDisposable
     private readonly Action _sendHere;
     private readonly bool _isAppendStream;
     private PipeWriter? _writer;
-    private DirectOutput? _output;
+    private DirectSocketWriter? _output;
 
-    /// <summary>A flush that has not completed at once. This happens only without a <see cref="DirectOutput"/>.</summary>
+    /// <summary>A flush that has not completed at once. This happens only without a <see cref="DirectSocketWriter"/>.</summary>
     private Task<FlushResult>? _flushing;
 
     /// <summary>An unexpected exception of a write on a calling thread. The stream's own thread throws it.</summary>
@@ -66,8 +66,8 @@ internal sealed class OutgoingStream : IDisposable
 
     /// <summary>
     /// Queues a message, or returns false if the queue is full or the stream is closed. The calling thread writes a small message
-    /// itself when its <see cref="ThreadBatch"/> ends. What the socket does not accept at once is left to the stream's own
-    /// thread.
+    /// itself when its <see cref="DeferredActionBatch"/> ends. What the socket does not accept at once is left to the stream's
+    /// own thread.
     /// </summary>
     public bool TrySend(Message message)
     {
@@ -82,7 +82,7 @@ internal sealed class OutgoingStream : IDisposable
             _queuedBytes += SizeOf(message);
         }
 
-        ThreadBatch.Do(_sendHere);
+        DeferredActionBatch.Do(_sendHere);
         return true;
     }
 
@@ -91,7 +91,7 @@ internal sealed class OutgoingStream : IDisposable
     /// peer receives nothing for five seconds (spec 04 §5.5).
     /// </summary>
     /// <param name="output">Direct access to the socket behind the writer; null if the listener does not offer it.</param>
-    public async Task RunAsync(PipeWriter writer, DirectOutput? output, TimeProvider time, CancellationToken aborted)
+    public async Task RunAsync(PipeWriter writer, DirectSocketWriter? output, TimeProvider time, CancellationToken aborted)
     {
         using CancellationTokenRegistration ending = aborted.Register(Dispose);
         (_writer, _output) = (writer, output);

@@ -31,7 +31,7 @@ internal sealed class Peer : IAsyncDisposable
     private readonly Lock _lock = new();
     private readonly PeerExitDetector _evidence = new();
     private readonly PeerCounters _counters;
-    private readonly RefusalBackoff _backoff;
+    private readonly TlsRefusalBackoff _backoff;
     private IReadOnlyList<string> _urls;
     private int _url;
     private OutgoingStream? _appends;
@@ -49,7 +49,7 @@ internal sealed class Peer : IAsyncDisposable
     {
         _transport = transport;
         _urls = urls;
-        _backoff = new RefusalBackoff(transport.Time);
+        _backoff = new TlsRefusalBackoff(transport.Time);
         Id = id;
         IsRemote = isRemote;
         Gone = _stopped.Token;
@@ -356,7 +356,7 @@ internal sealed class Peer : IAsyncDisposable
                 smoothed = smoothed == TimeSpan.Zero ? took : smoothed + (Weight * (took - smoothed));
                 if (sinceRecorded >= s_recordInterval)
                 {
-                    PeerClock.Check(Id, await response.Content.ReadAsByteArrayAsync(timeout.Token).ConfigureAwait(false),
+                    ClockDriftCheck.Check(Id, await response.Content.ReadAsByteArrayAsync(timeout.Token).ConfigureAwait(false),
                         _transport.Time.GetUtcNow(), took, _transport.Log);
                 }
             }
@@ -470,7 +470,7 @@ internal sealed class Peer : IAsyncDisposable
         CheckLineage(lineage);
         SetActive();
         long length = bytes.Length;
-        ThreadBatch.Begin();
+        DeferredActionBatch.Begin();
         try
         {
             while (appends is not null
@@ -486,7 +486,7 @@ internal sealed class Peer : IAsyncDisposable
         finally
         {
             _counters.ReceivedBytes.Add(length - bytes.Length);
-            ThreadBatch.End();
+            DeferredActionBatch.End();
         }
     }
 }

@@ -6,7 +6,7 @@ using Quorate.Replication;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Server.Replication;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 

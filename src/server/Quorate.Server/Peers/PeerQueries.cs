@@ -128,7 +128,7 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
-            Report = ReportHeader.Parse(PeerHeaders.TextOf(response, ReportHeader.Name)),
+            Report = MemberReportHeader.Parse(PeerHeaders.TextOf(response, MemberReportHeader.Name)),
             Lineage = PeerHeaders.LineageOf(response),
             Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),

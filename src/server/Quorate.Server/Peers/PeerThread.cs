@@ -11,7 +11,7 @@ internal static class PeerThread
     /// <summary>The number of idle threads to keep: enough for the four streams with each peer in a cluster of seven.</summary>
     private const int Kept = 24;
 
-    private static readonly ThreadGroup s_threads = new("peer", most: int.MaxValue, Kept);
+    private static readonly DedicatedThreadPool s_threads = new("peer", most: int.MaxValue, Kept);
 
     public static Task RunAsync(string name, Action work) => RunAsync(name, () =>
     {

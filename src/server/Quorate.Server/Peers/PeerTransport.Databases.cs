@@ -108,7 +108,7 @@ public sealed partial class PeerTransport
                 request.Content = new StreamedContent(async (body, cancellation) =>
                 {
                     limit.CancelAfter(s_beginTime);
-                    using HeldDatabase database = Hold(await member.SnapshotAsync(cancellation).ConfigureAwait(false));
+                    using ReadTransactionHold database = Hold(await member.SnapshotAsync(cancellation).ConfigureAwait(false));
                     if (!takesPages)
                     {
                         await WriteCopyAsync(database, body, limit, cancellation).ConfigureAwait(false);

@@ -39,7 +39,7 @@ public sealed partial class PeerTransport
     /// Writes a whole database without a pause, because a receiver gives up after a few seconds of silence. There is no limit on
     /// the total time. Instead, one limit applies to each part that is sent, and a last one to the receiver's sync of the file.
     /// </summary>
-    internal static async Task WriteCopyAsync(HeldDatabase database, Stream body, CancellationTokenSource limit,
+    internal static async Task WriteCopyAsync(ReadTransactionHold database, Stream body, CancellationTokenSource limit,
         CancellationToken cancellation)
     {
         foreach (byte[] part in database.ReadParts(1 << 20))
@@ -51,10 +51,10 @@ public sealed partial class PeerTransport
         limit.CancelAfter(PreCopy.Patience + TimeSpan.FromSeconds(database.Size / SlowestDisk));
     }
 
-    internal HeldDatabase Hold(BoltReadTransaction database)
+    internal ReadTransactionHold Hold(BoltReadTransaction database)
     {
         const string Holder = "snapshot for a member";
         return (Handler as IMember)?.Keyspace.OldStates.Hold(database, Holder, isForPeer: true)
-            ?? new HeldDatabase(database) { Holder = Holder };
+            ?? new ReadTransactionHold(database) { Holder = Holder };
     }
 }

@@ -71,7 +71,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// sent again. If they change faster than they are sent, the rest is read from one transaction that stays open, for as long
     /// as <see cref="StateReclaimer"/> allows.
     /// </summary>
-    public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, HeldDatabase> hold,
+    public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, ReadTransactionHold> hold,
         Func<ReadOnlyMemory<byte>, ValueTask> write)
     {
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
@@ -87,7 +87,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             await write(part.GetBuffer().AsMemory(0, (int)part.Length)).ConfigureAwait(false);
         }
 
-        using HeldDatabase last = hold(backend.BeginRead());
+        using ReadTransactionHold last = hold(backend.BeginRead());
         while (hasMore)
         {
             hasMore = last.Read(state => ReadOrFinish(pages, state, part));
@@ -112,7 +112,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     }
 
     /// <summary>Sends a snapshot with the pages of its state that the receiver still lacks, and returns its answer.</summary>
-    public async Task<HttpStatusCode> FinishAsync(Message snapshot, HeldDatabase database)
+    public async Task<HttpStatusCode> FinishAsync(Message snapshot, ReadTransactionHold database)
     {
         await _turn.WaitAsync().ConfigureAwait(false);
         try
@@ -270,8 +270,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     {
         using HttpRequestMessage request = transport.Request(HttpMethod.Post, peer.Url + path);
         request.Headers.Add(PeerHeaders.RaftTo, peer.Id.ToString("x"));
-        request.Headers.Add(PreCopyPart.Header,
-            new PreCopyPart(session.Id, session.Requests++, session.Done, total).ToString());
+        request.Headers.Add(PreCopyHeader.Header,
+            new PreCopyHeader(session.Id, session.Requests++, session.Done, total).ToString());
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(peer.Gone);
         limit.CancelAfter(Patience);
         request.Content = new StreamedContent((body, _) =>

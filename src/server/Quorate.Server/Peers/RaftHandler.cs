@@ -4,7 +4,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Http.Listening;
 using Quorate.Raft;
 using Quorate.Server.Replication;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 
@@ -105,7 +105,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
         using OutgoingStream stream = peer.Attach(isAppendStream: parts[0] == "msgapp");
         try
         {
-            await stream.RunAsync(context.Response.BodyWriter, context.Features.Get<DirectOutput>(), transport.Time,
+            await stream.RunAsync(context.Response.BodyWriter, context.Features.Get<DirectSocketWriter>(), transport.Time,
                 context.RequestAborted);
         }
         catch (TimeoutException)

@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 

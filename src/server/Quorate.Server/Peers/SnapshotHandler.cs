@@ -8,7 +8,7 @@ using Quorate.Server.Membership;
 using Quorate.Server.Operations;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
-using static Quorate.Server.Peers.PeerHttp;
+using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 
@@ -200,12 +200,12 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
     private bool IsForThisMember(HttpContext context) =>
         context.Request.Headers[PeerHeaders.RaftTo] == member.Id.ToString("x") && !handler.IsRemoved(SenderOf(context));
 
-    private static PreCopyPart PartOf(HttpContext context) =>
-        PreCopyPart.Parse(context.Request.Headers[PreCopyPart.Header].ToString());
+    private static PreCopyHeader PartOf(HttpContext context) =>
+        PreCopyHeader.Parse(context.Request.Headers[PreCopyHeader.Header].ToString());
 
     /// <summary>Responds with the reason and returns false if a new database does not fit on the disk.</summary>
     /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
-    private async Task<bool> HasRoomAsync(HttpContext context, PreCopyPart? first)
+    private async Task<bool> HasRoomAsync(HttpContext context, PreCopyHeader? first)
     {
         if (transport.Staged?.FindLackOfRoom(first) is not { } reason)
         {

@@ -17,7 +17,7 @@ internal sealed class SnapshotSender(PeerTransport transport, CancellationToken 
         bool isSent = false;
         try
         {
-            using HeldDatabase database = transport.Hold(transaction);
+            using ReadTransactionHold database = transport.Hold(transaction);
             isSent = await TrySendAsync(message, database).ConfigureAwait(false);
         }
         finally
@@ -27,7 +27,7 @@ internal sealed class SnapshotSender(PeerTransport transport, CancellationToken 
         }
     }
 
-    private async Task<bool> TrySendAsync(Message message, HeldDatabase database)
+    private async Task<bool> TrySendAsync(Message message, ReadTransactionHold database)
     {
         string? failure = "the peer was removed";
         long start = transport.Time.GetTimestamp();
@@ -75,7 +75,7 @@ internal sealed class SnapshotSender(PeerTransport transport, CancellationToken 
         return failure is null;
     }
 
-    private async Task<HttpStatusCode> PostAsync(Peer peer, Message message, HeldDatabase database)
+    private async Task<HttpStatusCode> PostAsync(Peer peer, Message message, ReadTransactionHold database)
     {
         using HttpRequestMessage request = transport.Request(HttpMethod.Post, $"{peer.Url}/raft/snapshot");
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stopped, peer.Gone);

@@ -23,17 +23,17 @@ internal sealed class StagedDatabase : IDisposable
     private readonly string _directory;
     private readonly ITimer _expiry;
     private readonly Lock _lock = new();
-    private PreCopyPart? _last;
+    private PreCopyHeader? _last;
     private TransferProgress? _progress;
 
     public StagedDatabase(PeerTransport transport, IFileSystem files, string directory)
     {
         (_transport, _files, _directory) = (transport, files, directory);
-        Space = new SnapshotSpace(files, directory, transport.Time);
+        Space = new SnapshotSpaceCheck(files, directory, transport.Time);
         _expiry = transport.Time.CreateTimer(_ => Discard(), null, PreCopy.Lifetime, Timeout.InfiniteTimeSpan);
     }
 
-    public SnapshotSpace Space { get; }
+    public SnapshotSpaceCheck Space { get; }
 
     public string? Progress => _progress?.Text ?? Space.Refusal;
 
@@ -42,7 +42,7 @@ internal sealed class StagedDatabase : IDisposable
     /// null if the transfer may begin.
     /// </summary>
     /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
-    public string? FindLackOfRoom(PreCopyPart? first)
+    public string? FindLackOfRoom(PreCopyHeader? first)
     {
         if (first is not null && (first.Copy == _last?.Copy || _files.FileExists($"{_directory}/{NameOf(first)}")))
         {
@@ -58,7 +58,7 @@ internal sealed class StagedDatabase : IDisposable
     /// <param name="index">For the last request, the index of the snapshot whose database the file becomes.</param>
     /// <exception cref="IOException">The request broke off, or the disk has failed.</exception>
     /// <exception cref="FormatException">The body is malformed.</exception>
-    public async Task<bool> StoreAsync(ulong sender, PreCopyPart part, Stream body, ulong? index,
+    public async Task<bool> StoreAsync(ulong sender, PreCopyHeader part, Stream body, ulong? index,
         CancellationToken cancellation)
     {
         string name = NameOf(part);
@@ -115,9 +115,9 @@ internal sealed class StagedDatabase : IDisposable
 
     public void Dispose() => _expiry.Dispose();
 
-    private static string NameOf(PreCopyPart part) => $"{SnapshotFiles.StagedPrefix}{part.Copy:x}";
+    private static string NameOf(PreCopyHeader part) => $"{SnapshotFiles.StagedPrefix}{part.Copy:x}";
 
-    private IFile? Open(ulong sender, PreCopyPart part, string path)
+    private IFile? Open(ulong sender, PreCopyHeader part, string path)
     {
         lock (_lock)
         {

@@ -26,7 +26,7 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly TaskCompletionSource<Exception?> _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly IAuditOutput _output;
-    private readonly AuditLines _lines;
+    private readonly AuditLineFormatter _lines;
     private readonly EtcdLog _log;
     private readonly TimeProvider _time;
     private List<Entry> _queue = [];
@@ -41,7 +41,7 @@ internal sealed class AuditLog : IAsyncDisposable
 
     public AuditLog(IAuditOutput output, string member, EtcdLog log, TimeProvider time)
     {
-        (_output, _lines, _log, _time) = (output, new AuditLines(member), log, time);
+        (_output, _lines, _log, _time) = (output, new AuditLineFormatter(member), log, time);
         new Thread(Run) { IsBackground = true, Name = "audit" }.Start();
     }
 
@@ -104,10 +104,10 @@ internal sealed class AuditLog : IAsyncDisposable
                 continue;
             }
 
-            foreach (byte[][] keys in leaseKeys.Chunk(AccessFinder.MaxListed))
+            foreach (byte[][] keys in leaseKeys.Chunk(KeyAccessFinder.MaxListed))
             {
                 RecordedAccess[] accesses =
-                    Array.ConvertAll(AccessFinder.OfLease(keys, isDeleted: true), each => each.Truncate());
+                    Array.ConvertAll(KeyAccessFinder.OfLease(keys, isDeleted: true), each => each.Truncate());
                 yield return call with { Keys = accesses, OmittedKeys = leaseKeys.Count - keys.Length };
             }
         }

@@ -24,7 +24,7 @@ internal sealed class CallRecorder
         Recent = new RecentCalls(member.Options.Time);
         member.ObserveExpiries(KeepExpiry);
         member.ObserveChanges((method, text) =>
-            Keep(new FinishedCall(Caller.None, method, []) { Kinds = CallKinds.Admin, Subject = CallSubjects.Truncate(text) },
+            Keep(new FinishedCall(Caller.None, method, []) { Kinds = CallKinds.Admin, Subject = CallSubjectText.Truncate(text) },
                 null));
     }
 
@@ -60,7 +60,7 @@ internal sealed class CallRecorder
         }
         else
         {
-            foreach (RecordedAccess[] keys in call.Keys.Chunk(AccessFinder.MaxListed))
+            foreach (RecordedAccess[] keys in call.Keys.Chunk(KeyAccessFinder.MaxListed))
             {
                 Store(call with { Keys = keys, OmittedKeys = call.Keys.Length - keys.Length });
             }
@@ -69,11 +69,11 @@ internal sealed class CallRecorder
 
     /// <summary>Records a watch that was refused on a stream that stays open.</summary>
     public void KeepRefusal(Caller caller, WatchCreateRequest request, EtcdException error) =>
-        Keep(new FinishedCall(caller, "Watch", AccessFinder.Of(request, null))
+        Keep(new FinishedCall(caller, "Watch", KeyAccessFinder.Of(request, null))
         {
             Kinds = CallKinds.Failed,
             Outcome = error.Code,
-            Error = CallSubjects.Truncate(error.Message),
+            Error = CallSubjectText.Truncate(error.Message),
         });
 
     /// <summary>
@@ -86,7 +86,7 @@ internal sealed class CallRecorder
         try
         {
             _member.Auth.CheckKeys(new AuthInfo(caller.User, ulong.MaxValue), keys, writes: true);
-            return AccessFinder.OfLease(keys, isDeleted: false);
+            return KeyAccessFinder.OfLease(keys, isDeleted: false);
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)
         {
@@ -95,10 +95,10 @@ internal sealed class CallRecorder
     }
 
     private void KeepExpiry(LeaseRevokeRequest request, LeaseRevokeResponse response) =>
-        Keep(new FinishedCall(Caller.None, "LeaseExpire", AccessFinder.Of(request, response))
+        Keep(new FinishedCall(Caller.None, "LeaseExpire", KeyAccessFinder.Of(request, response))
         {
             Kinds = response.DeletedKeys.Count > 0 ? CallKinds.Delete : CallKinds.Write,
-            Subject = CallSubjects.Of(request, response, _member.Auth),
+            Subject = CallSubjectText.Of(request, response, _member.Auth),
             Revision = response.Header.Revision,
         }, response);
 
@@ -114,7 +114,7 @@ internal sealed class CallRecorder
 
         int weight = call.Weigh();
         Recent.Add(call, weight);
-        if (leaseKeys?.Count > AccessFinder.MaxListed)
+        if (leaseKeys?.Count > KeyAccessFinder.MaxListed)
         {
             // The list of keys is in memory already, so queueing it only keeps it alive longer. Its weight is capped at a quarter
             // of the queue, so that a list of any length fits, but only a few huge ones at a time.

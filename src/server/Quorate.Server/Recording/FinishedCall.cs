@@ -83,7 +83,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
         Repeats = repeats,
         TimeUnixMs = new DateTimeOffset(Time).ToUnixTimeMilliseconds(),
         MemberId = member,
-        User = CallSubjects.Truncate(Caller.User),
+        User = CallSubjectText.Truncate(Caller.User),
         Address = Caller.Address,
         Method = Method,
         Keys =

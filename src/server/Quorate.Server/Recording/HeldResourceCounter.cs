@@ -100,10 +100,10 @@ internal sealed class HeldResourceCounter(string? reader)
     private static RunningCall Describe((ClientCall Call, Caller Caller) running)
     {
         (ClientCall call, Caller caller) = running;
-        ReadOnlySpan<byte> key = AccessFinder.Of(call.Request, null) is [var first, ..] ? first.Key.Span : [];
+        ReadOnlySpan<byte> key = KeyAccessFinder.Of(call.Request, null) is [var first, ..] ? first.Key.Span : [];
         return new RunningCall
         {
-            User = CallSubjects.Truncate(caller.User),
+            User = CallSubjectText.Truncate(caller.User),
             Address = caller.Address,
             Method = call.Method[(call.Method.LastIndexOf('/') + 1)..],
             Key = ByteString.CopyFrom(key[..Math.Min(key.Length, HotKeys.MaxKey)]),
@@ -118,5 +118,5 @@ internal sealed class HeldResourceCounter(string? reader)
     /// </summary>
     private Holder? Find((string User, string Host) caller) => reader is not null && caller.User != reader ? null
         : CollectionsMarshal.GetValueRefOrAddDefault(_holders, caller, out _) ??=
-            new Holder { User = CallSubjects.Truncate(caller.User), Host = caller.Host };
+            new Holder { User = CallSubjectText.Truncate(caller.User), Host = caller.Host };
 }

@@ -142,10 +142,10 @@ internal sealed class LoadMeter(TimeProvider time)
 
     private sealed class Trees
     {
-        private readonly LoadTree _callers = new(LoadPaths.ParentOfCaller);
-        private readonly LoadTree _prefixes = new(LoadPaths.ParentOfFolder);
+        private readonly LoadTree _callers = new(LoadTreePaths.ParentOfCaller);
+        private readonly LoadTree _prefixes = new(LoadTreePaths.ParentOfFolder);
         private readonly HotKeys _keys = new();
-        private readonly byte[] _space = new byte[LoadPaths.MaxCallerPath];
+        private readonly byte[] _space = new byte[LoadTreePaths.MaxCallerPath];
 
         /// <summary>
         /// The caller and method whose path is currently at the start of <c>_space</c>, and its length. It can usually be reused,
@@ -157,15 +157,15 @@ internal sealed class LoadMeter(TimeProvider time)
         {
             if (caller != _head.Caller || method != _head.Method)
             {
-                _head = (caller, method, LoadPaths.BeginCaller(_space, caller, method));
+                _head = (caller, method, LoadTreePaths.BeginCaller(_space, caller, method));
             }
 
-            ReadOnlySpan<byte> folder = LoadPaths.FolderOf(scope, levels: 2);
+            ReadOnlySpan<byte> folder = LoadTreePaths.FolderOf(scope, levels: 2);
             folder.CopyTo(_space.AsSpan(_head.Length));
             _callers.Add(_space.AsSpan(0, _head.Length + folder.Length), load);
         }
 
-        public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadPaths.FolderOf(scope), load);
+        public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadTreePaths.FolderOf(scope), load);
 
         public void AddAccess(in RecordedAccess access, in LoadSum load)
         {

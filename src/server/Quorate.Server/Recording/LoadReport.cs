@@ -22,7 +22,7 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
         Dictionary<byte[], LoadSum> own = rows.ToDictionary(row => row.Path, row => row.Sum, ByteOrder.Instance);
         foreach (LoadRow row in rows.Where(row => row.Path.Length > 0))
         {
-            own[LoadPaths.ParentOfFolder(row.Path).ToArray()] -= row.Sum;
+            own[LoadTreePaths.ParentOfFolder(row.Path).ToArray()] -= row.Sum;
         }
 
         return own.Where(each => each.Value.Calls > 0).Select(each => new LoadRow(each.Key, each.Value));
@@ -31,7 +31,7 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
     /// <param name="reader">The user who may see only its own load; null for all.</param>
     public CallLoadResponse ToMessage(string? reader)
     {
-        LoadRow[] rows = Largest(reader is null ? callers : callers.Where(row => LoadPaths.Split(row.Path).User == reader));
+        LoadRow[] rows = Largest(reader is null ? callers : callers.Where(row => LoadTreePaths.Split(row.Path).User == reader));
         var response = new CallLoadResponse
         {
             DurationMs = Math.Max(1, (long)duration.TotalMilliseconds),
@@ -39,7 +39,7 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
             IsOwnOnly = reader is not null,
         };
         ILookup<byte[], LoadRow> children = rows.Where(row => row.Path.Length > 0)
-            .ToLookup(row => LoadPaths.ParentOfCaller(row.Path).ToArray(), ByteOrder.Instance);
+            .ToLookup(row => LoadTreePaths.ParentOfCaller(row.Path).ToArray(), ByteOrder.Instance);
         foreach (LoadRow user in children[[]])
         {
             response.Callers.Add(children[user.Path].Select(host => CallerOf(host, children[host.Path])));
@@ -83,11 +83,11 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
 
     private static CallerLoad CallerOf(LoadRow row, IEnumerable<LoadRow> methods)
     {
-        (string? user, string? host, _, _) = LoadPaths.Split(row.Path);
+        (string? user, string? host, _, _) = LoadTreePaths.Split(row.Path);
         var caller = new CallerLoad { User = user, Host = host ?? "*", Load = row.Sum.ToMessage() };
         foreach (LoadRow part in methods.Take(MaxMethods))
         {
-            (_, _, string? method, byte[] folder) = LoadPaths.Split(part.Path);
+            (_, _, string? method, byte[] folder) = LoadTreePaths.Split(part.Path);
             caller.Methods.Add(
                 new MethodLoad { Method = method, Prefix = ByteString.CopyFrom(folder), Load = part.Sum.ToMessage() });
         }

@@ -1,6 +1,6 @@
 using Quorate.Protocol.Observing;
 using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
-using Entry = Quorate.Server.Recording.CallRing.Entry;
+using Entry = Quorate.Server.Recording.CallRecordBuffer.Entry;
 using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Server.Recording;
@@ -22,7 +22,7 @@ internal sealed class RecentCalls(TimeProvider time)
     /// One ring for each kind, indexed in the order of the kinds' numbers. The sizes hold about 3,000 writes, 12,000 deletions,
     /// and 1,500 each of administrative, failed and slow calls.
     /// </summary>
-    private readonly CallRing[] _rings =
+    private readonly CallRecordBuffer[] _rings =
     [
         new(Kind.Write, 7 * MiB / 8, collapses: true), new(Kind.Delete, 7 * MiB / 2), new(Kind.Admin, MiB / 2),
         new(Kind.Failed, MiB / 2, collapses: true), new(Kind.Slow, MiB / 2), new(Kind.Login, MiB / 4, collapses: true),
@@ -32,7 +32,7 @@ internal sealed class RecentCalls(TimeProvider time)
     /// A separate ring for deletions by the end of a lease. Under Kubernetes, expiring events would otherwise soon displace all
     /// other deletions. It holds about 6,000 ended leases.
     /// </summary>
-    private readonly CallRing _leaseEnds = new(Kind.Delete, 7 * MiB / 4);
+    private readonly CallRecordBuffer _leaseEnds = new(Kind.Delete, 7 * MiB / 4);
 
     private long _count;
 
@@ -43,7 +43,7 @@ internal sealed class RecentCalls(TimeProvider time)
             _count++;
             for (int kinds = (int)call.Kinds; kinds != 0; kinds &= kinds - 1)
             {
-                CallRing ring = _rings[int.TrailingZeroCount(kinds) - (int)Kind.Write];
+                CallRecordBuffer ring = _rings[int.TrailingZeroCount(kinds) - (int)Kind.Write];
                 (ring.Kind == Kind.Delete && call.EndsLease ? _leaseEnds : ring).Add(call, _count, weight);
             }
         }
@@ -56,7 +56,7 @@ internal sealed class RecentCalls(TimeProvider time)
         List<Entry[]> copies = [];
         lock (_lock)
         {
-            foreach (IGrouping<Kind, CallRing> rings in _rings.Append(_leaseEnds).GroupBy(ring => ring.Kind)
+            foreach (IGrouping<Kind, CallRecordBuffer> rings in _rings.Append(_leaseEnds).GroupBy(ring => ring.Kind)
                 .Where(rings => request.Kinds.Count == 0 ? rings.Key != Kind.Login : request.Kinds.Contains(rings.Key)))
             {
                 copies.AddRange(rings.Select(ring => ring.ToArray()));
@@ -82,7 +82,7 @@ internal sealed class RecentCalls(TimeProvider time)
         {
             Entry[] matches = Array.FindAll(entries, each => Matches(each.Call));
             return (matches.Length > limit && !request.RangeEnd.IsEmpty && matches[0].Signature != 0
-                ? matches[CallRing.Collapse(matches).Unused..] : matches).TakeLast(limit + 1);
+                ? matches[CallRecordBuffer.Collapse(matches).Unused..] : matches).TakeLast(limit + 1);
         }
 
         // Hide the keys of an ended lease from restricted readers, because a user can revoke a lease without the permission to

@@ -9,18 +9,19 @@ public sealed unsafe partial class BoltDatabase
     public static BoltDatabase Open(IFileSystem files, string path, BoltOptions? options = null)
     {
         options ??= new BoltOptions();
-        IFile file = options.ReadOnly ? files.Open(path, OpenMode.Read) : BoltFile.OpenLocked(files, path, options.WaitForLock);
+        IFile file = options.ReadOnly ? files.Open(path, OpenMode.Read)
+            : BoltFileSetup.OpenLocked(files, path, options.WaitForLock);
         BoltDatabase? database = null;
         try
         {
-            if (!options.ReadOnly && BoltFile.IsUnfinished(file, options.PageSize))
+            if (!options.ReadOnly && BoltFileSetup.IsUnfinished(file, options.PageSize))
             {
-                BoltFile.Initialize(file, options.PageSize);
+                BoltFileSetup.Initialize(file, options.PageSize);
                 files.SyncDirectory(System.IO.Path.GetDirectoryName(path) is { Length: > 0 } parent ? parent : ".");
             }
 
             database = new BoltDatabase(files, file, options);
-            BoltFile.RewriteMeta(file, database._meta, options);
+            BoltFileSetup.RewriteMeta(file, database._meta, options);
             if (database.StoredIndexId is var id && id != 0 && options.HasStoredIndex?.Invoke(id) == true)
             {
                 database._search = new FreePageSearch(database, database._meta.HighWater);
@@ -80,7 +81,7 @@ public sealed unsafe partial class BoltDatabase
         }
     }
 
-    /// <inheritdoc cref="PageReader.Damaged"/>
+    /// <inheritdoc cref="CheckedPageReader.Damaged"/>
     internal BoltException Damaged(ulong page, string what) => Reader.Damaged(page, what);
 
     /// <summary>

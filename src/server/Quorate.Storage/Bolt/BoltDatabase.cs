@@ -52,10 +52,10 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _files = files;
         _file = file;
         _options = options;
-        _meta = BoltFile.ReadMeta(file);
-        Pending = new PendingPages(_meta.Transaction, OpenStates);
+        _meta = BoltFileSetup.ReadMeta(file);
+        Pending = new PendingFreePages(_meta.Transaction, OpenStates);
         PageSize = _meta.PageSize;
-        Reader = new PageReader(file, PageSize, _checksums, options);
+        Reader = new CheckedPageReader(file, PageSize, _checksums, options);
         _fileLength = file.Length;
         long needed = (long)_meta.HighWater * PageSize;
         if (_fileLength < needed)
@@ -158,7 +158,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     internal FreePages FreePages => _free;
 
-    internal PendingPages Pending { get; }
+    internal PendingFreePages Pending { get; }
 
     /// <summary>The bytes that only readers of older states keep. Any thread may read it.</summary>
     internal long HeldSize => (long)Pending.CountHeld() * PageSize;
@@ -167,7 +167,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
     internal PageChecksums Checksums => _checksums;
 
-    internal PageReader Reader { get; }
+    internal CheckedPageReader Reader { get; }
 
     /// <summary>The number of open read transactions.</summary>
     public int OpenReads
@@ -445,13 +445,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     internal bool Truncate()
     {
         long surplus = Surplus;
-        _isTruncating = surplus > DeletedFiles.Piece;
+        _isTruncating = surplus > GradualFileDeleter.Piece;
         if (surplus == 0)
         {
             return false;
         }
 
-        long length = _fileLength - Math.Min(surplus, DeletedFiles.Piece);
+        long length = _fileLength - Math.Min(surplus, GradualFileDeleter.Piece);
         _file.SetLength(length);
         _fileLength = length;
         return true;

@@ -72,7 +72,8 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
     internal Page PageAt(ulong id) => Page.At(_database, _mapping, id, _meta.HighWater);
 
     /// <summary>Prefetches the header of a page and its first elements.</summary>
-    internal void PrefetchPage(ulong id) => CpuCache.Prefetch(_mapping + ((long)id * _database.PageSize), 16 * Page.ElementSize);
+    internal void PrefetchPage(ulong id) =>
+        CpuPrefetch.Prefetch(_mapping + ((long)id * _database.PageSize), 16 * Page.ElementSize);
 
     /// <summary>Calls a function with the id and the number of pages of each node that the tree reaches.</summary>
     /// <param name="leaves">
@@ -106,7 +107,7 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
     }
 
     /// <summary>Finds a branch page that was located in an earlier state; null if it no longer exists.</summary>
-    internal Page? FindBranch(PagePlace place)
+    internal Page? FindBranch(PageLocation place)
     {
         if (Bucket(place.Bucket) is not { RootId: not 0 } bucket)
         {

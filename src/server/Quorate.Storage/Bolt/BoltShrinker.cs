@@ -43,8 +43,8 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// </summary>
     private const int ReadsPerWrite = 4;
 
-    private readonly Queue<PagePlace> _moves = [];
-    private Queue<PagePlace>? _sparseCandidates;
+    private readonly Queue<PageLocation> _moves = [];
+    private Queue<PageLocation>? _sparseCandidates;
     private long _sizeAtPlan = long.MaxValue;
     private int _fruitlessPlans;
     private long _unreclaimable;
@@ -82,7 +82,7 @@ public sealed class BoltShrinker(BoltDatabase database)
         // Leave some free pages for the branches above the moved pages. Otherwise the file would grow.
         int most = (int)Math.Clamp(FreePages / 4, 1, pages);
         using BoltWriteTransaction transaction = BeginMoving();
-        for (int moved = 0, tried = 0; moved < most && tried < pages && _moves.TryDequeue(out PagePlace place); tried++)
+        for (int moved = 0, tried = 0; moved < most && tried < pages && _moves.TryDequeue(out PageLocation place); tried++)
         {
             moved += transaction.Bucket(place.Bucket).Move(place);
         }
@@ -109,11 +109,11 @@ public sealed class BoltShrinker(BoltDatabase database)
             return false;
         }
 
-        List<PagePlace> sparse = NextSparse(pages);
+        List<PageLocation> sparse = NextSparse(pages);
         if (sparse.Count > 0)
         {
             using BoltWriteTransaction transaction = BeginMoving();
-            foreach (PagePlace place in sparse)
+            foreach (PageLocation place in sparse)
             {
                 transaction.Bucket(place.Bucket).JoinLeaves(place);
             }
@@ -148,14 +148,14 @@ public sealed class BoltShrinker(BoltDatabase database)
             return false;
         }
 
-        var found = new List<PagePlace>();
+        var found = new List<PageLocation>();
         ulong from = (ulong)Math.Max(size - Math.Clamp(free, 1, Math.Max(PagesPerPlan, size / PlansPerFile)), 0);
         using BoltReadTransaction reader = database.BeginRead();
         foreach (byte[] name in reader.BucketNames())
         {
             if (reader.Bucket(name) is { } bucket && bucket.RootId >= from)
             {
-                found.Add(new PagePlace(name, [], bucket.RootId));
+                found.Add(new PageLocation(name, [], bucket.RootId));
             }
         }
 
@@ -165,11 +165,11 @@ public sealed class BoltShrinker(BoltDatabase database)
             {
                 if (branch.Child(index) >= from)
                 {
-                    found.Add(new PagePlace(bucket, branch.Key(index).ToArray(), branch.Child(index)));
+                    found.Add(new PageLocation(bucket, branch.Key(index).ToArray(), branch.Child(index)));
                 }
             }
         });
-        foreach (PagePlace place in found.OrderByDescending(place => place.Page))
+        foreach (PageLocation place in found.OrderByDescending(place => place.Page))
         {
             _moves.Enqueue(place);
         }
@@ -182,15 +182,15 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// <summary>
     /// Collects the branches above the leaves. <c>NextSparse</c> checks later which of them have sparse leaves.
     /// </summary>
-    private Queue<PagePlace> PlanJoining()
+    private Queue<PageLocation> PlanJoining()
     {
-        var places = new Queue<PagePlace>();
+        var places = new Queue<PageLocation>();
         using BoltReadTransaction reader = database.BeginRead();
         reader.VisitBranches((bucket, branch, isAboveLeaves) =>
         {
             if (isAboveLeaves)
             {
-                places.Enqueue(new PagePlace(bucket, branch.Key(0).ToArray(), branch.Id));
+                places.Enqueue(new PageLocation(bucket, branch.Key(0).ToArray(), branch.Id));
             }
         });
         return places;
@@ -200,12 +200,12 @@ public sealed class BoltShrinker(BoltDatabase database)
     /// Returns the next branches whose leaves use less than three quarters of their space. Reads a limited number of pages, in
     /// proportion to <paramref name="pages"/>.
     /// </summary>
-    private List<PagePlace> NextSparse(int pages)
+    private List<PageLocation> NextSparse(int pages)
     {
-        var sparse = new List<PagePlace>();
+        var sparse = new List<PageLocation>();
         using BoltReadTransaction reader = database.BeginRead();
         long looked = 0, joined = 0;
-        while (looked < pages * ReadsPerWrite && joined < pages && _sparseCandidates!.TryDequeue(out PagePlace place))
+        while (looked < pages * ReadsPerWrite && joined < pages && _sparseCandidates!.TryDequeue(out PageLocation place))
         {
             if (reader.FindBranch(place) is not { } branch)
             {

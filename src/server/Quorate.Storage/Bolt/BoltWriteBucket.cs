@@ -104,7 +104,7 @@ public sealed class BoltWriteBucket
     /// Moves a page towards the start of the file by marking it as changed. Returns the number of pages moved: 0 if there is no
     /// free space before it, or if the page has changed since it was located.
     /// </summary>
-    internal int Move(PagePlace place)
+    internal int Move(PageLocation place)
     {
         FillPercent = DenseFill;
         BoltNode node = _root;
@@ -124,7 +124,7 @@ public sealed class BoltWriteBucket
     }
 
     /// <summary>Merges the leaves below a branch, to fill them again. Returns the number of leaves before the merge.</summary>
-    internal int JoinLeaves(PagePlace branch)
+    internal int JoinLeaves(PageLocation branch)
     {
         FillPercent = DenseFill;
         BoltNode node = _root;

@@ -140,7 +140,7 @@ internal sealed class FreePages
     /// <summary>
     /// Marks the pages that the newest state uses. Free pages, and pages that only older states use, are not marked.
     /// </summary>
-    public System.Collections.BitArray FindUsed(ulong highWater, PendingPages pending)
+    public System.Collections.BitArray FindUsed(ulong highWater, PendingFreePages pending)
     {
         var used = new System.Collections.BitArray(checked((int)highWater), true);
         foreach ((ulong start, ulong length) in _lengthByStart)

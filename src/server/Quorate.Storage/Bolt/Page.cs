@@ -167,7 +167,7 @@ internal readonly unsafe struct Page
         if (Count > 0)
         {
             ReadOnlySpan<byte> key = Key(guess < (ulong)Count ? (int)guess : (Count - 1) / 2);
-            CpuCache.Prefetch(_start + End(key) - key.Length, key.Length);
+            CpuPrefetch.Prefetch(_start + End(key) - key.Length, key.Length);
         }
     }
 

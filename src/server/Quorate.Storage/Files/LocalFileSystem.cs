@@ -88,7 +88,7 @@ public sealed class LocalFileSystem : IFileSystem
         }
         else
         {
-            _ = DeletedFiles.Unlink(path, unlink);
+            _ = GradualFileDeleter.Unlink(path, unlink);
         }
     }
 }

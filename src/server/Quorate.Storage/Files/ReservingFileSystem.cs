@@ -1,15 +1,15 @@
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// The file system of a member. If a call finds the disk full, it takes space from the reserve of <see cref="DiskSpace"/> and
-/// retries. Without a reserve, calls for the database, the log and snapshot files wait for free space, and others fail.
+/// The file system of a member. If a call finds the disk full, it takes space from the reserve of <see cref="DiskSpaceReserve"/>
+/// and retries. Without a reserve, calls for the database, the log and snapshot files wait for free space, and others fail.
 /// It never retries a sync, because a failed one may have dropped its data.
 /// </summary>
-internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : IFileSystem
+internal sealed class ReservingFileSystem(IFileSystem files, DiskSpaceReserve space) : IFileSystem
 {
     public bool CanChangeMappedFiles => files.CanChangeMappedFiles;
 
-    public DiskSpace Space => space;
+    public DiskSpaceReserve Space => space;
 
     /// <summary>Whether these are the files of a member that should use as little space as it can.</summary>
     public static bool IsLow(IFileSystem files) => files is ReservingFileSystem { Space.IsLow: true };
@@ -123,7 +123,7 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpace space) : 
 
         private void WriteInParts(long offset, ReadOnlySpan<byte> data)
         {
-            const int PartSize = DiskSpace.Portion;
+            const int PartSize = DiskSpaceReserve.Portion;
             while (!data.IsEmpty)
             {
                 // Each part ends at a page boundary of the file. A failure between two parts then tears a log record only at a

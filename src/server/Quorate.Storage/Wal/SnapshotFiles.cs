@@ -135,7 +135,7 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         foreach (string name in files.List(directory))
         {
             if (name.StartsWith("tmp", StringComparison.Ordinal) || (name.StartsWith("db.tmp", StringComparison.Ordinal)
-                && name != DiskSpace.ReserveName && !name.StartsWith(StagedPrefix, StringComparison.Ordinal)))
+                && name != DiskSpaceReserve.ReserveName && !name.StartsWith(StagedPrefix, StringComparison.Ordinal)))
             {
                 files.Delete($"{directory}/{name}");
             }

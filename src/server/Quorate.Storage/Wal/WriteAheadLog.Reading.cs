@@ -26,7 +26,7 @@ public sealed partial class WriteAheadLog
                     segments.Add((name, OpenLocked(files, $"{directory}/{name}")));
                 }
 
-                var reading = new WalReplay(start);
+                var reading = new WalContentReader(start);
                 WalReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
                 IFile current = segments[^1].Item2;
 
@@ -79,7 +79,7 @@ public sealed partial class WriteAheadLog
         {
             opened.AddRange(Select(files, directory, start.Index)
                 .Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalReplay(start);
+            var reading = new WalContentReader(start);
             reading.ReadAll(opened, acceptTorn: true);
             return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
         }
@@ -126,7 +126,7 @@ public sealed partial class WriteAheadLog
         try
         {
             opened.AddRange(Select(files, directory, 0).Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalReplay(null);
+            var reading = new WalContentReader(null);
             reading.ReadAll(opened, acceptTorn: true);
             return [.. reading.Snapshots.Where(snapshot => snapshot.Index <= reading.State.Commit)];
         }

@@ -88,7 +88,8 @@ public sealed partial class WriteAheadLog : IDisposable
 
     /// <summary>
     /// Whether to start a new segment, which is normally when the current one is full. When free space becomes low, a large
-    /// segment ends early to return its preallocated space, unless <c>DiskSpace.TryKeep</c> decides that keeping it is safer.
+    /// segment ends early to return its preallocated space, unless <c>DiskSpaceReserve.TryKeep</c> decides that keeping it is
+    /// safer.
     /// </summary>
     private bool ShouldCut() => Limit < SegmentLimit && Current.Length > Limit
         ? !((ReservingFileSystem)_files).Space.TryKeep(Current.Length - _offset)
@@ -171,7 +172,7 @@ public sealed partial class WriteAheadLog : IDisposable
             // Space is low, but the segment keeps its preallocation. Give back 2 MiB of it, because the snapshot that allows the
             // older segments to be deleted needs some space.
             Current.SetLength(Math.Max(_offset, SegmentLimit - (2 << 20)));
-            WalSpace.Purge(_files, _directory, _segments.Count);
+            WalShortener.Purge(_files, _directory, _segments.Count);
         }
     }
 
@@ -204,7 +205,7 @@ public sealed partial class WriteAheadLog : IDisposable
 
         _segments.RemoveRange(0, count);
         PublishSegments();
-        WalSpace.Purge(_files, _directory, _segments.Count);
+        WalShortener.Purge(_files, _directory, _segments.Count);
         if (count > 0)
         {
             (_files as ReservingFileSystem)?.Space.NoteLogReleased();
@@ -270,7 +271,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Current.SetLength(_offset);
         SyncCurrent();
-        WalSpace.Purge(_files, _directory, _segments.Count);
+        WalShortener.Purge(_files, _directory, _segments.Count);
         var name = new WalSegmentName(_segments[^1].Name.Sequence + 1, _lastIndex + 1);
         string temporary = $"{_directory}/{name.Sequence % 2}.tmp";
         using (IFile next = _files.Open(temporary, OpenMode.Create))

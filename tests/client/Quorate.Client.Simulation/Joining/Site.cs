@@ -14,7 +14,7 @@ internal sealed class Site
 
     private readonly Dictionary<Machine, string> _names = [];
     private readonly Dictionary<Machine, IReadOnlyList<Machine>> _lists = [];
-    private readonly Dictionary<Machine, ProcessState> _runs = [];
+    private readonly Dictionary<Machine, HostDrainState> _runs = [];
     private readonly Random _random;
 
     public Site(World world)
@@ -108,7 +108,7 @@ internal sealed class Site
         var network = new JoinNetwork(this, machine, new Random(_random.Next()));
 
         // The real program starts again within its process after it has discarded its data.
-        ProcessState run = _runs[machine] = spentId != 0 ? _runs[machine] : new ProcessState(options.Time);
+        HostDrainState run = _runs[machine] = spentId != 0 ? _runs[machine] : new HostDrainState(options.Time);
         var settings = new JoinSettings(urls) { Voters = Voters, ReplaceDeadAfter = SpareRun.Patience, Run = run };
         options = options with { Name = _names[machine], Zone = ZoneOf(machine) };
         return new Joiner(settings, options, network, transport) { SpentId = spentId };

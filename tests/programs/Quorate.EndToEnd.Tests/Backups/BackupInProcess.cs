@@ -6,7 +6,7 @@ using Quorate.Server.Logging;
 namespace Quorate.EndToEnd.Tests.Backups;
 
 /// <summary>One run of "etcdutl backup run" inside the test's process.</summary>
-internal sealed class BackupInProcess : RunReport, IAsyncDisposable
+internal sealed class BackupInProcess : BackupReporter, IAsyncDisposable
 {
     private readonly CancellationTokenSource _ended = new();
     private readonly Action<string> _log;

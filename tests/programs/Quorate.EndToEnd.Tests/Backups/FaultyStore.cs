@@ -38,7 +38,7 @@ internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
 
     public IDisposable Claim() => inner.Claim();
 
-    public NewFile Create(string name) => new FaultyFile(this, inner.Create(name));
+    public AtomicFileWriter Create(string name) => new FaultyFile(this, inner.Create(name));
 
     public void Delete(string name) => Change(() => inner.Delete(name));
 
@@ -64,7 +64,7 @@ internal sealed class FaultyStore(IBackupStore inner) : IBackupStore
         }
     }
 
-    private sealed class FaultyFile(FaultyStore store, NewFile inner) : NewFile
+    private sealed class FaultyFile(FaultyStore store, AtomicFileWriter inner) : AtomicFileWriter
     {
         public override void Write(ReadOnlySpan<byte> buffer) => inner.Write(buffer);
 

@@ -143,7 +143,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     }
 
     /// <summary>Returns the keys that a restore would produce, as "key=value key=value".</summary>
-    public string KeysAt(RestoreRequest request) => string.Join(' ', BackupKeys
+    public string KeysAt(RestoreRequest request) => string.Join(' ', BackupKeyReader
         .Read(RestorePoint.Find(Catalog, request), Google.Protobuf.ByteString.CopyFrom(0), Google.Protobuf.ByteString.CopyFrom(0))
         .Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
 

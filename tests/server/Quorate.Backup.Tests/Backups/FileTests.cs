@@ -215,7 +215,7 @@ public sealed class FileTests
     public async Task A_running_backup_replaces_a_newest_base_snapshot_that_it_finds_damaged()
     {
         await using BackedUpMember member = await StartWithBasesAsync(2, s_day / 4);
-        BaseFile damaged = member.Catalog.Histories[0].Bases[^1];
+        BaseSnapshotName damaged = member.Catalog.Histories[0].Bases[^1];
         member.Store.Files[$"history-0001/{damaged.Name}"][100] ^= 1;
         member.Clock.Pass(s_day / 2);
         await member.UntilAsync(() => member.Catalog.Histories[0].Bases[^1] != damaged);

@@ -78,7 +78,7 @@ public sealed class OtherVersionTests
 
         var catalog = BackupCatalog.Load(store);
         var k = ByteString.CopyFromUtf8("k");
-        Assert.Equal("newest", BackupKeys.Read(RestorePoint.Find(catalog, new()), k, ByteString.CopyFrom(0))
+        Assert.Equal("newest", BackupKeyReader.Read(RestorePoint.Find(catalog, new()), k, ByteString.CopyFrom(0))
             .Single().Value.ToStringUtf8());
         Assert.Equal(7, Assert.Single(catalog.Histories[0].Expiries).First.Revision);
         Assert.Equal(forgedSuffix is null ? [] : [$"memory/{forged}"],

@@ -5,7 +5,7 @@ using Quorate.Server.Logging;
 namespace Quorate.Backup.Tests.Backups;
 
 /// <summary>Collects the log messages of a running backup in memory.</summary>
-internal sealed class RecordedReport : RunReport
+internal sealed class RecordedReport : BackupReporter
 {
     private readonly ConcurrentQueue<string> _lines = new();
     private long _received;

@@ -42,7 +42,7 @@ public sealed class RestoredClusterTests
         }
 
         string directory = member.Restore(new RestoreRequest()).Directory;
-        Assert.InRange(new DatabaseFile($"{directory}/member/snap/db", TimeSpan.Zero).ReadStatus().Size, 200_000, 2 << 20);
+        Assert.InRange(new DatabaseInspector($"{directory}/member/snap/db", TimeSpan.Zero).ReadStatus().Size, 200_000, 2 << 20);
         await member.ReplaceClusterAsync(directory);
         Assert.Equal([last - 1, last, 2], (await member.Client.GetPrefixAsync("")).Select(pair => pair.ModRevision));
     }

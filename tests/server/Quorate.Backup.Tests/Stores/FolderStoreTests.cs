@@ -66,7 +66,7 @@ public sealed class FolderStoreTests : IDisposable
         using var store = new FolderStore(Folder);
         using IDisposable claim = store.Claim();
         store.Write("h/a", "1"u8);
-        using NewFile begun = store.Create("h/b");
+        using AtomicFileWriter begun = store.Create("h/b");
         Directory.Move(Folder, $"{_root}/share");
         if (leavesMountPoint)
         {

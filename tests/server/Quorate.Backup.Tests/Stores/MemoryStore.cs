@@ -38,7 +38,7 @@ internal sealed class MemoryStore : IBackupStore
         ? new Release(this)
         : throw new BackupException("another `etcdutl backup run` writes to memory");
 
-    public NewFile Create(string name)
+    public AtomicFileWriter Create(string name)
     {
         Before?.Invoke("create", name);
         return new Writer(this, name);
@@ -69,7 +69,7 @@ internal sealed class MemoryStore : IBackupStore
         protected override int ReadSome(Span<byte> buffer) => _content.Read(buffer);
     }
 
-    private sealed class Writer(MemoryStore store, string name) : NewFile
+    private sealed class Writer(MemoryStore store, string name) : AtomicFileWriter
     {
         private readonly MemoryStream _content = new();
 

@@ -44,7 +44,7 @@ public abstract class S3Fixture
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
         {
             ITimer timer = base.CreateTimer(callback, state, dueTime, period);
-            if (dueTime < S3Claim.RenewalInterval)
+            if (dueTime < S3WriterLock.RenewalInterval)
             {
                 Advance(dueTime);
             }

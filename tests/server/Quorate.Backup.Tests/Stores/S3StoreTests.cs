@@ -109,7 +109,7 @@ public sealed class S3StoreTests : S3Fixture
     {
         using S3Store store = OpenClaimed();
         DateTimeOffset start = Time.GetUtcNow();
-        using (NewFile file = store.Create("history-1/a"))
+        using (AtomicFileWriter file = store.Create("history-1/a"))
         {
             file.Write(s_large);
             Service.Fault = (_, _) => throw new HttpRequestException("refused");
@@ -135,7 +135,7 @@ public sealed class S3StoreTests : S3Fixture
 
         using S3Store store = OpenClaimed();
         Assert.Equal(["p/other", "p2/history-1/a", "p/inner/history-1/a"], Service.Uploads.Keys);
-        using NewFile slow = store.Create("history-1/slow");
+        using AtomicFileWriter slow = store.Create("history-1/slow");
         slow.Write(s_large);
         store.Write("history-1/quick", s_large);
         slow.Complete();

@@ -44,7 +44,7 @@ internal static class StoreContract
 
     private static void CheckFile(IBackupStore store, string name, byte[] content)
     {
-        using (NewFile discarded = store.Create(name))
+        using (AtomicFileWriter discarded = store.Create(name))
         {
             discarded.Write(content);
             Assert.Empty(store.Names(name));

@@ -7,7 +7,7 @@ internal static class StoreExtensions
 {
     public static void Write(this IBackupStore store, string name, ReadOnlySpan<byte> content)
     {
-        using NewFile file = store.Create(name);
+        using AtomicFileWriter file = store.Create(name);
         file.Write(content);
         file.Complete();
     }

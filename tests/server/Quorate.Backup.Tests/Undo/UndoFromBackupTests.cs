@@ -100,7 +100,7 @@ public sealed class UndoFromBackupTests : IDisposable
         var point = RestorePoint.Find(member.Catalog, new RestoreRequest());
         foreach (long maxBytes in (long[])[1, 700, 1 << 20])
         {
-            Assert.Equal(await etcd.StateAsync(), string.Join(' ', BackupKeys
+            Assert.Equal(await etcd.StateAsync(), string.Join(' ', BackupKeyReader
                 .Read(point, ByteString.CopyFrom(0), ByteString.CopyFrom(0), null, maxBytes)
                 .Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}")));
         }

@@ -26,7 +26,7 @@ internal sealed class Http2Target : Target
     public Http2Target()
     {
         var methods = new GrpcMethodTable(_ => _observer);
-        methods.Replace(new MessageMethod<PutRequest, PutResponse>("/p", PutRequest.Parser.ParseFrom, (_, _) =>
+        methods.Replace(new ProtobufUnaryMethod<PutRequest, PutResponse>("/p", PutRequest.Parser.ParseFrom, (_, _) =>
             Task.FromResult(new PutResponse()), _observer));
         methods.Replace(new StreamMethod<PutRequest, PutRequest>("/s", PutRequest.Parser.ParseFrom,
             async (requests, responses, call) =>
@@ -40,7 +40,7 @@ internal sealed class Http2Target : Target
         var calls = new GrpcDispatcher(methods.Methods);
         _server = new Http2Server(
             http => http.Response.WriteAsync("hello"),
-            head => CallHead.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
+            head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             new Http2Limits { MaxStreams = 100 }, new AccountFinder(new Accounts(1 << 20)));
     }
 

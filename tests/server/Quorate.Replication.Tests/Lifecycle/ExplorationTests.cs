@@ -34,28 +34,28 @@ public sealed class ExplorationTests
     [Fact]
     public void Connected_hosts_serve_one_cluster_and_none_stays_down_without_a_cause()
     {
-        string? fault = Explore(RunRules.Decide, TestSize.Of(5, 6));
+        string? fault = Explore(RivalClusterRules.Decide, TestSize.Of(5, 6));
         Assert.True(fault is null, fault);
     }
 
     [Fact]
     public void The_exploration_finds_an_old_cluster_that_ignores_its_recovery() =>
         Assert.StartsWith(TwoClusters, Explore((own, other, isCold) =>
-            !isCold && new ClusterRelation(own, other) is { IsSameCluster: false, IsRecovery: true } ? RunDecision.Run
-                : RunRules.Decide(own, other, isCold), depth: 3));
+            !isCold && new ClusterRelation(own, other) is { IsSameCluster: false, IsRecovery: true } ? RivalDecision.Run
+                : RivalClusterRules.Decide(own, other, isCold), depth: 3));
 
     [Fact]
     public void The_exploration_finds_a_replaced_voter_that_never_exits() => Assert.StartsWith(Lingers,
-        Explore((own, other, isCold) => RunRules.Decide(own, other with { HasRemovedAsker = false }, isCold), depth: 3));
+        Explore((own, other, isCold) => RivalClusterRules.Decide(own, other with { HasRemovedAsker = false }, isCold), depth: 3));
 
     [Fact]
     public void The_exploration_finds_a_stranger_that_keeps_a_cluster_down() =>
         Assert.StartsWith(StaysDown, Explore((own, other, isCold) =>
-            isCold && other.IsRebuilt && other.ClusterId != own.ClusterId ? RunDecision.GiveWay
-                : RunRules.Decide(own, other, isCold), depth: 3));
+            isCold && other.IsRebuilt && other.ClusterId != own.ClusterId ? RivalDecision.GiveWay
+                : RivalClusterRules.Decide(own, other, isCold), depth: 3));
 
     /// <summary>Returns a broken promise with the shortest sequence of events that leads to it; null if there is none.</summary>
-    private static string? Explore(Func<HostState, HostState, bool, RunDecision> rules, int depth)
+    private static string? Explore(Func<HostState, HostState, bool, RivalDecision> rules, int depth)
     {
         var first = new SmallWorld(rules);
         var seen = new[] { first.State }.ToHashSet();

@@ -8,7 +8,7 @@ namespace Quorate.Replication.Tests.Lifecycle;
 /// Three voters and a spare behind one DNS name. Raft and joining are reduced to their outcomes, and the real rules decide who
 /// runs. A service manager restarts every member that exits.
 /// </summary>
-internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> rules)
+internal sealed class SmallWorld(Func<HostState, HostState, bool, RivalDecision> rules)
 {
     private const int Stranger = ModelHost.Count;
     private const ulong Founders = 0b111_0000;
@@ -28,7 +28,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> r
     };
 
     /// <summary>The function is pure, so all copies of a world share its results.</summary>
-    private readonly Dictionary<(ModelHost, bool, ModelHost, bool, bool), RunDecision> _rulings = [];
+    private readonly Dictionary<(ModelHost, bool, ModelHost, bool, bool), RivalDecision> _rulings = [];
 
     public ModelHost[] Hosts { get; private set; } = [.. Enumerable.Range(4, 3).Select(id =>
         new ModelHost(id, 1, s_founded, Founders, 0) { IsRunning = true, IsReady = true }), default];
@@ -140,7 +140,9 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> r
         Hosts[host] = Hosts[host].IsRunning ? AfterLook(host, isStart: false) : Hosts[host];
     }
 
-    /// <summary>Does what RunGate does with the decisions, and what RemovalCheck does on meeting a recovered peer.</summary>
+    /// <summary>
+    /// Does what RivalClusterGuard does with the decisions, and what RemovalCheck does on meeting a recovered peer.
+    /// </summary>
     private ModelHost AfterLook(int host, bool isStart)
     {
         ModelHost own = Hosts[host];
@@ -155,7 +157,7 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> r
             }
         }
 
-        (RunDecision decision, int cause) = (RunDecision.Run, 0);
+        (RivalDecision decision, int cause) = (RivalDecision.Run, 0);
         for (int other = 0; other <= Stranger; other++)
         {
             if (other != host && Reaches(host, other) && Decide(host, other, isCold) is var each && each > decision)
@@ -168,18 +170,18 @@ internal sealed class SmallWorld(Func<HostState, HostState, bool, RunDecision> r
             && !(rival != Stranger && Hosts[rival].Id == 0 && IsOnSameSide(host, rival));
         return decision switch
         {
-            RunDecision.GiveWay when own.Voters > 1 => own.Stopped with { Rival = cause },
-            RunDecision.Run when !awaitsRival && (isStart || !isReplaced) => own with { IsRunning = true, Rival = null },
+            RivalDecision.GiveWay when own.Voters > 1 => own.Stopped with { Rival = cause },
+            RivalDecision.Run when !awaitsRival && (isStart || !isReplaced) => own with { IsRunning = true, Rival = null },
             _ => own.Stopped,
         };
     }
 
-    private RunDecision Decide(int host, int other, bool isCold)
+    private RivalDecision Decide(int host, int other, bool isCold)
     {
         (ModelHost own, bool leads) = (Hosts[host], HasLeader(host));
         (ModelHost told, bool otherLeads) = other == Stranger ? default : (Hosts[other], HasLeader(other));
         var key = (own, leads, told, otherLeads, isCold);
-        return _rulings.TryGetValue(key, out RunDecision known) ? known : _rulings[key] = rules(own.DescribeLocally(leads),
+        return _rulings.TryGetValue(key, out RivalDecision known) ? known : _rulings[key] = rules(own.DescribeLocally(leads),
             other == Stranger ? s_stranger : told.Describe(otherLeads) with { HasRemovedAsker = told.HasRemoved(own) }, isCold);
     }
 

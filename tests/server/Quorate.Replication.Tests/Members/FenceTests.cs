@@ -96,7 +96,7 @@ public sealed class FenceTests
     public void The_first_three_lines_are_those_that_earlier_releases_read(string advice, string error)
     {
         IFileSystem files = new SimulatedDisk(1).Mount();
-        LineageFile file = new MemberRecord(files, "/data").Lineage;
+        LineageFile file = new MemberMarkerFiles(files, "/data").Lineage;
         file.Write(Lineage.Parse("restored-5-a", "b c"), advice, error);
 
         Assert.Equal(["restored-5-a", advice, error], new MarkerFile(files, "/data/member", "history").Read()[..3]);

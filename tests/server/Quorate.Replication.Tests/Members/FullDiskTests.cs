@@ -86,7 +86,7 @@ public sealed class FullDiskTests
         _cluster = VirtualCluster.Started("a", "b", "c");
         _cluster.RunFor(TimeSpan.FromSeconds(6));
         VirtualMember[] followers = [.. _cluster.Machines.Except([_cluster.Leader])];
-        SpaceWait wait = followers[0].Running.Options.Disk!.Wait;
+        DiskFullRetry wait = followers[0].Running.Options.Disk!.Wait;
         wait.Pause = () => true;
         Exception? refusal = null;
         wait.Retry(new IOException("full"), () =>

@@ -125,7 +125,7 @@ public sealed class NoSpaceAlarmTests
         Assert.Equal([ConcernKind.DiskLow], Concerns);
         Assert.InRange(First.Disk.AllFiles().Count(path => path.EndsWith(".wal", StringComparison.Ordinal)), 1, 2);
 
-        const string Reserve = $"/data/member/snap/{DiskSpace.ReserveName}";
+        const string Reserve = $"/data/member/snap/{DiskSpaceReserve.ReserveName}";
         Assert.Contains(Reserve, First.Disk.AllFiles());
         First.Disk.ReportedFree = null;
         _cluster.Until(() => !First.Disk.AllFiles().Contains(Reserve));

@@ -32,7 +32,7 @@ internal static class Calls
     {
         var method = new Method<string, string>(MethodType.DuplexStreaming, "service", "method",
             Marshallers.StringMarshaller, Marshallers.StringMarshaller);
-        ConnectionCharges charges = new Accounts().Create().StartCharges();
+        ConnectionCallMemory charges = new Accounts().Create().StartCharges();
         return new GatewayCall(new DefaultHttpContext(), method, charges, timeout: null, cancellation);
     }
 

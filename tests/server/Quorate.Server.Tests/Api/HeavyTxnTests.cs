@@ -26,7 +26,7 @@ public sealed class HeavyTxnTests
         txn.Compare.Add(new Compare { Key = Calls.Bytes("k"), Version = -1 });
         txn.Failure.Add(s_put);
 
-        Assert.Equal(2 + 4 + (4 * 3), TxnParts.Count(txn.ToByteArray()));
+        Assert.Equal(2 + 4 + (4 * 3), TxnPartCounter.Count(txn.ToByteArray()));
     }
 
     [Fact]

@@ -202,7 +202,7 @@ public sealed class HttpEndpointTests
         context.Request.Headers.Origin = origin;
         context.Request.Headers["Sec-Fetch-Site"] = site;
 
-        Assert.Equal(isAllowed, await HttpGuard.PassAsync(context, server.Context));
+        Assert.Equal(isAllowed, await HttpAccessCheck.PassAsync(context, server.Context));
         Assert.Equal(isAllowed ? 200 : 403, context.Response.StatusCode);
     }
 

@@ -27,7 +27,7 @@ public sealed class LargeResponseTests : IDisposable
         var keyspace = new Keyspace(_backend, new Lessor(_backend, new FakeTimeProvider(), 1));
         var random = new Random(1);
         ByteString first = ByteString.CopyFromUtf8("k"), end = ByteString.CopyFromUtf8("l");
-        int[] sizes = [0, 1, 200, LazyJson.PieceSize - 1, LazyJson.PieceSize, (2 * LazyJson.PieceSize) + 1];
+        int[] sizes = [0, 1, 200, KvJsonWriter.PieceSize - 1, KvJsonWriter.PieceSize, (2 * KvJsonWriter.PieceSize) + 1];
         foreach ((int keySize, int valueSize) in sizes.SelectMany(key => sizes.Select(value => (key, value))))
         {
             byte[] key = new byte[keySize + 1], value = new byte[valueSize];
@@ -72,7 +72,7 @@ public sealed class LargeResponseTests : IDisposable
     [InlineData(1 << 24)]
     public void A_gRPC_response_is_encoded_to_the_same_bytes_for_every_chunk_size(int pieceSize)
     {
-        var body = new LazyBody(_response);
+        var body = new KvResponseBody(_response);
         byte[] bytes = new byte[body.Size];
         body.Fill(bytes.AsSpan(0, 100_000));
         body.Restart();
@@ -90,10 +90,10 @@ public sealed class LargeResponseTests : IDisposable
         ArrayBufferWriter<byte> inPieces = new(), whole = new();
         using var writer = new Utf8JsonWriter(inPieces, GatewayMethod.JsonOptions);
         using var wholeWriter = new Utf8JsonWriter(whole, GatewayMethod.JsonOptions);
-        var json = new LazyJson(writer, _response);
+        var json = new KvJsonWriter(writer, _response);
         for (int before = 0; json.WritePiece(); before = inPieces.WrittenCount)
         {
-            Assert.InRange(inPieces.WrittenCount - before, 1, 4 * LazyJson.PieceSize);
+            Assert.InRange(inPieces.WrittenCount - before, 1, 4 * KvJsonWriter.PieceSize);
         }
 
         WireToJson.Write(wholeWriter, _response.ToMessage());

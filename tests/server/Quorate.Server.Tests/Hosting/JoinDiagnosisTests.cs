@@ -32,7 +32,7 @@ public sealed class JoinDiagnosisTests : IDisposable
         {
             var options = EtcdOptions.FromCommandLine([$"--join-cacert={trusted.CaFile}"], new Dictionary<string, string>());
             var network = new JoinNetwork(options.Join, [], new TlsSettings(options, server.Log.Log).Join,
-                new PeerCalls(TimeProvider.System));
+                new AddressedMemberIds(TimeProvider.System));
             return (await Assert.ThrowsAsync<JoinFlagException>(() => network.ListAsync(new($"https://{place.Address}:{port}"),
                 isLinearizable: false, TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken))).Message;
         }

@@ -76,7 +76,7 @@ public sealed class JoinTests : IDisposable
         (options.ListenClientUrls, options.Join) = ([url], [$"{place.Address}:{place.ClientPort}"]);
         Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
         await WaitUntilEmptyAsync(url);
-        var network = new JoinNetwork(Parse().Join, [], tls: null, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(Parse().Join, [], tls: null, new AddressedMemberIds(TimeProvider.System));
         var endpoint = new JoinEndpoint($"http://localhost:{place.ClientPort}", $"{place.Address}");
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() =>
@@ -110,7 +110,7 @@ public sealed class JoinTests : IDisposable
             ["debian.example"] = [IPAddress.Parse("127.0.1.1")],
         };
 
-        Assert.Equal(expected, await CertifiedHost.ChooseAsync(new([], names.Split(' ')), own, join.Split(' '), last: null,
+        Assert.Equal(expected, await CertificateHostName.ChooseAsync(new([], names.Split(' ')), own, join.Split(' '), last: null,
             name => Task.FromResult(dns.GetValueOrDefault(name, [])), IPAddress.IsLoopback));
     }
 
@@ -139,7 +139,7 @@ public sealed class JoinTests : IDisposable
             var log = new RecordedLog().Log;
             EtcdOptions given = Parse($"--data-dir={_directory.FullName}", "--join=a,b", $"--peer-cert-file={cert}",
                 $"--cert-file={cert}", $"--listen-peer-urls=https://{address}:1", $"--listen-client-urls=https://{address}:2");
-            (EtcdOptions options, ChosenHosts chosen) = await new MemberUrlChooser(given, log)
+            (EtcdOptions options, AdvertisedHosts chosen) = await new MemberUrlChooser(given, log)
             {
                 Resolve = (_, _) => Task.FromResult(Array.ConvertAll(dns, IPAddress.Parse)),
                 Waiting = () => (hasWaited, dns) = (true, [address]),
@@ -177,7 +177,7 @@ public sealed class JoinTests : IDisposable
         await root.EnableAuthAsync(_limit.Token);
         JoinEndpoint clients = new(server.ClientUrls[0]), peers = new(server.PeerUrls[0]);
         JoinNetwork As(string user) => new(Parse($"--join-user={user}").Join, [EtcdUrl.Parse(clients.Url)],
-            tls: null, new PeerCalls(TimeProvider.System));
+            tls: null, new AddressedMemberIds(TimeProvider.System));
         static async Task AssertAdvisesAsync(string advice, Task call) =>
             Assert.Contains(advice, (await Assert.ThrowsAsync<JoinFlagException>(() => call)).Advice);
 
@@ -250,7 +250,7 @@ public sealed class JoinTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         Assert.False(_limit.IsCancellationRequested, "the member did not report that it waits");
 
-        new ChosenHosts(IPAddress.Loopback, []).Write(options.Record);
+        new AdvertisedHosts(IPAddress.Loopback, []).Write(options.Record);
 
         options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1");
         Assert.Equal(IPAddress.Loopback, (await new MemberUrlChooser(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
@@ -267,7 +267,7 @@ public sealed class JoinTests : IDisposable
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
         EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
-        var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null, new PeerCalls(TimeProvider.System));
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null, new AddressedMemberIds(TimeProvider.System));
 
         Exception? error = await Record.ExceptionAsync(() =>
             network.AddLearnerAsync(new JoinEndpoint(server.ClientUrls[0]), ["http://127.0.0.1:1"], _limit.Token));

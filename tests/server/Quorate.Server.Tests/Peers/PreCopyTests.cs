@@ -50,7 +50,7 @@ public sealed class PreCopyTests
     {
         var time = new FakeTimeProvider();
         using var source = Backend.Open(new SimulatedDisk(1).Mount(), "/source", new BoltOptions { InitialMapSize = 1 << 25 });
-        using var database = new HeldDatabase(source.BeginCopy()) { Holder = "copy" };
+        using var database = new ReadTransactionHold(source.BeginCopy()) { Holder = "copy" };
         using var limit = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
         var unread = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
         Task copying = PeerTransport.WriteCopyAsync(database, unread.Writer.AsStream(), limit, limit.Token);
@@ -78,7 +78,7 @@ public sealed class PreCopyTests
         Write(0, 300, 0);
         using var records = new MemoryStream();
         byte parts = 0;
-        await PreCopy.WriteAllAsync(source, state => new HeldDatabase(state) { Holder = "copy" }, part =>
+        await PreCopy.WriteAllAsync(source, state => new ReadTransactionHold(state) { Holder = "copy" }, part =>
         {
             Assert.Equal(1, source.OpenReads);
             records.Write(part.Span);

@@ -67,7 +67,7 @@ public sealed class AuditLogTests
     public void A_line_is_printable_ASCII_and_keeps_keys_and_names_exactly()
     {
         const string Odd = "a\n\e[2J\u202e\"é";
-        var lines = new AuditLines("m");
+        var lines = new AuditLineFormatter("m");
         lines.Add(new FinishedCall(new Caller(Odd, null), "Txn",
             [new RecordedAccess(default, ByteString.CopyFromUtf8(Odd), ByteString.CopyFrom(0xff))]));
         Assert.False(lines.Written[..^1].ContainsAnyExceptInRange((byte)' ', (byte)'~'));

@@ -139,7 +139,7 @@ public sealed class CallRecordTests : IAsyncLifetime
 
         // Each call has a connection of its own.
         void Put(string key, int revision) => _server.Context.Calls.Keep(new FinishedCall(
-            new Caller("app", new IPEndPoint(1, revision)), "Put", AccessFinder.Of(new PutRequest { Key = Bytes(key) }, null))
+            new Caller("app", new IPEndPoint(1, revision)), "Put", KeyAccessFinder.Of(new PutRequest { Key = Bytes(key) }, null))
         {
             Kinds = CallKinds.Write,
             Revision = revision,
@@ -192,7 +192,7 @@ public sealed class CallRecordTests : IAsyncLifetime
     public void A_deletion_that_may_have_outlived_its_call_counts_as_one(StatusCode code, bool isProposed, bool counts) =>
         Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed,
             new CallClassifier(RpcEffect.Write).KindsOf(CallKinds.Write,
-                AccessFinder.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
+                KeyAccessFinder.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
                 new Status(code, ""), isApplied: false, isProposed));
 
     [Fact]
@@ -209,7 +209,7 @@ public sealed class CallRecordTests : IAsyncLifetime
             {
                 DeletedKeys = [.. Enumerable.Range(0, count).Select(number => Bytes($"/{count}/{number}").ToByteArray())],
             };
-            RecordedAccess[] keys = AccessFinder.Of(new LeaseRevokeRequest(), revoked);
+            RecordedAccess[] keys = KeyAccessFinder.Of(new LeaseRevokeRequest(), revoked);
             recorder.Keep(new FinishedCall(Caller.None, "LeaseRevoke", keys) { Kinds = CallKinds.Delete }, revoked);
         }
 
@@ -224,7 +224,7 @@ public sealed class CallRecordTests : IAsyncLifetime
     public void Ended_leases_displace_no_deletion_and_only_root_sees_their_keys()
     {
         CallRecorder recorder = _server.Context.Calls;
-        RecordedAccess[] keys = AccessFinder.OfLease([.. Enumerable.Repeat("k"u8.ToArray(), 1000)], isDeleted: true);
+        RecordedAccess[] keys = KeyAccessFinder.OfLease([.. Enumerable.Repeat("k"u8.ToArray(), 1000)], isDeleted: true);
         foreach (string method in Enumerable.Repeat("LeaseRevoke", 100).Prepend("Txn"))
         {
             recorder.Keep(new FinishedCall(new Caller("app", null), method, keys) { Kinds = CallKinds.Delete });

@@ -74,7 +74,7 @@ public sealed class LoadMeterTests
     [Fact]
     public void A_tree_stays_bounded_when_each_path_is_new_and_heavier_than_those_before()
     {
-        var tree = new LoadTree(LoadPaths.ParentOfFolder);
+        var tree = new LoadTree(LoadTreePaths.ParentOfFolder);
         for (long number = 0; number < 10_000; number++)
         {
             tree.Add(Encoding.UTF8.GetBytes($"{number}/a/b/c/d/e/"), new LoadSum(1, RequestBytes: number * number, Ticks: 1));

@@ -13,9 +13,9 @@ public sealed class CallerMemoryTests
 
     private readonly FakeTimeProvider _time = new(s_now);
     private readonly CertificateAuthority _issuer = CreateIssuer();
-    private readonly TlsConnections _callers;
+    private readonly TlsCallerRegistry _callers;
 
-    public CallerMemoryTests() => _callers = new TlsConnections(TimeSpan.FromMinutes(10), _time);
+    public CallerMemoryTests() => _callers = new TlsCallerRegistry(TimeSpan.FromMinutes(10), _time);
 
     [Fact]
     public void A_nightly_job_with_an_expiring_certificate_is_remembered_until_its_next_run_but_delays_no_retirement()
@@ -57,8 +57,8 @@ public sealed class CallerMemoryTests
     [Fact]
     public void The_same_rejection_is_logged_three_times_a_minute()
     {
-        var rejections = new RepeatedRejections(_time);
-        bool IsLogged(string reason) => !rejections.IsRepeated(new TlsAttempt { Caller = s_source, Refusal = reason });
+        var rejections = new RejectionLogLimiter(_time);
+        bool IsLogged(string reason) => !rejections.IsRepeated(new TlsHandshakeState { Caller = s_source, Refusal = reason });
 
         Assert.Equal(3, Enumerable.Range(0, 50).Count(second => IsLogged($"expired at {second}")));
         Assert.True(IsLogged("revoked"));
@@ -73,5 +73,5 @@ public sealed class CallerMemoryTests
         issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));
 
     private IDisposable Connect(int daysLeft) =>
-        _callers.Add(TlsConnections.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
+        _callers.Add(TlsCallerRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
 }

@@ -59,7 +59,7 @@ public sealed class DeletedFileTests : IDisposable
             await link.WaitForExitAsync(TestContext.Current.CancellationToken);
         }
 
-        await DeletedFiles.Unlink(_path, () => File.Delete(_path));
+        await GradualFileDeleter.Unlink(_path, () => File.Delete(_path));
         Assert.Equal(Size, Length);
     }
 
@@ -75,7 +75,7 @@ public sealed class DeletedFileTests : IDisposable
         }
 
         File.CreateSymbolicLink(alias, ObservedPath);
-        await DeletedFiles.Unlink(alias, () => File.Delete(alias));
+        await GradualFileDeleter.Unlink(alias, () => File.Delete(alias));
         Assert.Equal(Size, Length);
     }
 
@@ -85,7 +85,7 @@ public sealed class DeletedFileTests : IDisposable
         Task freed;
         using (SafeFileHandle reader = Posix.Open(_path, OpenMode.Read))
         {
-            freed = DeletedFiles.Unlink(_path, () => File.Delete(_path));
+            freed = GradualFileDeleter.Unlink(_path, () => File.Delete(_path));
             Assert.Empty(LocalFileSystem.Instance.List(_directory.Path));
             using SafeFileHandle writer = Posix.Open(ObservedPath, OpenMode.ReadWrite);
             Assert.True(Posix.IsOpenElsewhere(writer));
@@ -93,7 +93,7 @@ public sealed class DeletedFileTests : IDisposable
         }
 
         await freed;
-        Assert.Equal(DeletedFiles.Piece, Length);
+        Assert.Equal(GradualFileDeleter.Piece, Length);
     }
 
     [DllImport("libc", CharSet = CharSet.Ansi, BestFitMapping = false)]

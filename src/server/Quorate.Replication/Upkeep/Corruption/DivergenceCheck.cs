@@ -109,7 +109,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
             peers = [go[turn]];
         }
 
-        List<ComparisonResult> findings =
+        List<KeyComparisonResult> findings =
             await _comparison.CompareAsync(peers, hashes: isQuick || isHashDue).ConfigureAwait(false);
 
         // A comparison of the hashes that were stored at a compaction costs nothing, and postpones the next computed hash. So if
@@ -134,7 +134,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     /// Updates the suspicion against a peer: a difference strengthens it, and agreement clears it. An inconclusive comparison
     /// changes nothing.
     /// </summary>
-    private void Count(ComparisonResult finding)
+    private void Count(KeyComparisonResult finding)
     {
         ulong id = finding.Peer.Member.Id;
         Suspicion? known = _suspicions.GetValueOrDefault(id);
@@ -155,15 +155,15 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         _response.Withdraw(peer);
     }
 
-    private bool IsConfirmed(ComparisonResult finding) =>
+    private bool IsConfirmed(KeyComparisonResult finding) =>
         _suspicions.GetValueOrDefault(finding.Peer.Member.Id)?.Rounds == Confirmations;
 
-    private async Task ConcludeAsync(List<ComparisonResult> findings)
+    private async Task ConcludeAsync(List<KeyComparisonResult> findings)
     {
-        ComparisonResult[] differing = [.. findings.Where(each => each.Differs && IsConfirmed(each))];
-        ClusterMember[] MembersLike(ComparisonResult finding) =>
+        KeyComparisonResult[] differing = [.. findings.Where(each => each.Differs && IsConfirmed(each))];
+        ClusterMember[] MembersLike(KeyComparisonResult finding) =>
             [.. differing.Where(finding.DiffersLike).Select(each => each.Peer.Member)];
-        ComparisonResult? ofMajority =
+        KeyComparisonResult? ofMajority =
             differing.FirstOrDefault(each => IsMajority(MembersLike(each).Select(member => member.Id)));
         if (ofMajority is not null && local.Options.DivergenceMode == DivergenceMode.Stop)
         {
@@ -173,7 +173,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         }
 
         bool isInMajority = IsMajority([local.Id, .. findings.Where(each => each.Agrees).Select(each => each.Peer.Member.Id)]);
-        foreach (ComparisonResult finding in differing.Where(each => !_response.HasWarnedOf(each.Peer.Member.Id)))
+        foreach (KeyComparisonResult finding in differing.Where(each => !_response.HasWarnedOf(each.Peer.Member.Id)))
         {
             ClusterMember? outsider = isInMajority ? finding.Peer.Member : null;
             outsider = ofMajority is null ? outsider : local.Cluster.Members.GetValueOrDefault(local.Id);

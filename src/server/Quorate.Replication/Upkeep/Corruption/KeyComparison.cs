@@ -54,15 +54,15 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Whether each peer is asked to compute a hash, for which it scans its database. The first peer hashes at its current
     /// revision. The others hash at that same revision if they have it, which also shows whether the peers agree with each other.
     /// </param>
-    public async Task<List<ComparisonResult>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
+    public async Task<List<KeyComparisonResult>> CompareAsync(IEnumerable<PeerAnswer> peers, bool hashes)
     {
-        var findings = new List<ComparisonResult>();
+        var findings = new List<KeyComparisonResult>();
         long revision = 0;
         KeyHash? own = null;
         _took = hashes ? (TimeSpan.Zero, _took.Last) : _took;
         foreach (PeerAnswer peer in peers)
         {
-            ComparisonResult? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
+            KeyComparisonResult? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
             if (hashes && await ScanAsync(peer, revision).ConfigureAwait(false) is { Answer: var theirs } scan)
             {
                 revision = revision == 0 ? theirs.HashRevision : revision;
@@ -86,7 +86,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Finds where a difference began by bisection, and returns words such as "at revision 7". They give bounds if the history is
     /// compacted, or if hashing takes too long.
     /// </summary>
-    public async Task<string> FindBeginningAsync(ComparisonResult finding)
+    public async Task<string> FindBeginningAsync(KeyComparisonResult finding)
     {
         long start = _time.GetTimestamp();
         long low = Math.Max(_keyspace.CompactedRevision, 1), high = finding.DiffersAt;
@@ -112,9 +112,9 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     }
 
     /// <summary>Makes a peer hash at a revision; at its current one if that is 0, or if the peer does not have it.</summary>
-    private async Task<ComparisonResult?> ScanAsync(PeerAnswer peer, long revision)
+    private async Task<KeyComparisonResult?> ScanAsync(PeerAnswer peer, long revision)
     {
-        ComparisonResult? scan = revision == 0 ? null : await CompareRevisionAsync(peer, revision).ConfigureAwait(false);
+        KeyComparisonResult? scan = revision == 0 ? null : await CompareRevisionAsync(peer, revision).ConfigureAwait(false);
         scan ??= await CompareRevisionAsync(peer, 0).ConfigureAwait(false);
         return scan is { Answer.Hash: HashOfNothing }
             ? await CompareRevisionAsync(peer, scan.Answer.HashRevision).ConfigureAwait(false)
@@ -125,7 +125,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// Compares revisions without making the peer scan its database. It requests the hash of the second-to-last compaction, which
     /// a peer either answers from memory or refuses (spec 03 §4.5). The answer also contains the peer's current revision.
     /// </summary>
-    private async Task<ComparisonResult?> CompareRevisionFreelyAsync(PeerAnswer peer)
+    private async Task<KeyComparisonResult?> CompareRevisionFreelyAsync(PeerAnswer peer)
     {
         long stored = _keyspace.CompactionHashes is [.., var last] ? last.CompactRevision : 0;
         if (stored <= 0 || _notStored.GetValueOrDefault(peer.Member.Id) == stored)
@@ -133,7 +133,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
             return null;
         }
 
-        ComparisonResult? finding = null;
+        KeyComparisonResult? finding = null;
         for (int sample = 0; sample < Samples && finding is null or { IsQuiet: false, Lead: 0 }; sample++)
         {
             finding = await CompareRevisionAsync(peer, stored).ConfigureAwait(false);
@@ -161,7 +161,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     /// before and after; otherwise they have diverged. etcd 3.4 has no peer route for the first read, so a revision that is too
     /// low proves nothing there.
     /// </summary>
-    private async Task<ComparisonResult?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
+    private async Task<KeyComparisonResult?> CompareRevisionAsync(PeerAnswer peer, long hashRevision)
     {
         long before = _keyspace.Revision;
         bool hasCaughtUp = await local.Transport.CanReadAsync(peer.Member, local.Ending).ConfigureAwait(false);
@@ -184,7 +184,7 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         answer = answer with { HashRevision = hashRevision == 0 ? theirs : hashRevision };
         long after = _keyspace.Revision;
         long lead = Math.Max(theirs - after, 0) + (hasCaughtUp ? Math.Min(theirs - before, 0) : 0);
-        return new ComparisonResult(peer, answer, lead, IsQuiet: before == after);
+        return new KeyComparisonResult(peer, answer, lead, IsQuiet: before == after);
     }
 
     /// <summary>

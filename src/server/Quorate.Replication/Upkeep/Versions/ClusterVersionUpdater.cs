@@ -51,7 +51,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
             return;
         }
 
-        if (VersionRule.Next(view.Version, view.DowngradeTarget, servers) is { } next && next != view.Version)
+        if (ClusterVersionRule.Next(view.Version, view.DowngradeTarget, servers) is { } next && next != view.Version)
         {
             await SetVersionAsync(view.Version, next).ConfigureAwait(false);
         }

@@ -52,7 +52,7 @@ internal sealed class PatchReleaseCheck(MemberContext local)
 
     private void Compare(ClusterMember other, string version)
     {
-        if (PatchRule.DifferencesOf(version) is not { } old)
+        if (EtcdPatchDifferences.DifferencesOf(version) is not { } old)
         {
             _outdated.Remove(other.Id);
             return;

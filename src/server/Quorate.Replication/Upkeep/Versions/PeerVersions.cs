@@ -22,7 +22,7 @@ internal sealed class PeerVersions(MemberContext local)
         {
             ClusterView view = local.Cluster;
             PeerVersion?[] versions = view.IsAtLeast(5) ? [] : await GetAllAsync(view).ConfigureAwait(false);
-            bool? isNeeded = VersionRule.NeedsV2Requests(view.Version, _options.CompatVersion,
+            bool? isNeeded = ClusterVersionRule.NeedsV2Requests(view.Version, _options.CompatVersion,
                 [.. versions.Select(version => version is null ? null : EtcdVersion.ParseMinor(version.Server))]);
             if (isNeeded is not null || _time.GetElapsedTime(start) >= 2 * _options.ElectionTimeout)
             {

@@ -20,7 +20,7 @@ internal sealed class GatewayCall : ClientCall
     private Metadata? _headers;
     private Dictionary<object, object>? _state;
 
-    public GatewayCall(HttpContext http, IMethod method, ConnectionCharges charges, TimeSpan? timeout,
+    public GatewayCall(HttpContext http, IMethod method, ConnectionCallMemory charges, TimeSpan? timeout,
         CancellationToken cancellation)
         : base(new CallMemory(charges), timeout)
     {
@@ -33,7 +33,7 @@ internal sealed class GatewayCall : ClientCall
     /// <summary>
     /// Registers the call among those that the server waits for when it stops; null if it does not wait for this call.
     /// </summary>
-    public WorkCounter.Call? Work { get; init; }
+    public GatewayCallCounter.Call? Work { get; init; }
 
     protected override string MethodCore => _method.FullName;
 

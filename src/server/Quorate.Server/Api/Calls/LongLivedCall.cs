@@ -60,7 +60,7 @@ internal sealed class LongLivedCall : IDisposable
     {
         EtcdException { Code: not StatusCode.Cancelled } => null,
         _ when _diverged.IsCancellationRequested => _services.Member.Divergence.Error,
-        _ when _diskFull.IsCancellationRequested => SpaceWait.StreamError,
+        _ when _diskFull.IsCancellationRequested => DiskFullRetry.StreamError,
         _ when _leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,
         _ when _stopping.IsCancellationRequested => EtcdErrors.ServerStopped,
         _ => null,

@@ -87,7 +87,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         () => Task.FromResult(member.LeaderId != 0), member.Options.ElectionTimeout, member.Options.Time, Accounts.Supervisor));
 
     /// <summary>Calls of the JSON gateway that the server waits for when it stops.</summary>
-    internal WorkCounter GatewayWork { get; } = new();
+    internal GatewayCallCounter GatewayWork { get; } = new();
 
     /// <summary>The maximum size of a received message, in bytes.</summary>
     public int MaxReceiveBytes => MaxReceiveBytesOf(member);

@@ -37,7 +37,7 @@ internal static class SlowCallLog
             ("request size", isOfKeys ? record.RequestBytes : -1),
             ("response count", isOfKeys ? keys : -1),
             ("response size", isOfKeys ? record.ResponseBytes : -1),
-            ("request content", isOfKeys ? RequestText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""),
+            ("request content", isOfKeys ? RequestLogText.OfCall((Google.Protobuf.IMessage)call.Request!) : ""),
         ];
         if (record.Caller.User.Length > 0)
         {

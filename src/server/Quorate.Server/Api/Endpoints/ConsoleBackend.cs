@@ -16,7 +16,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
     /// <summary>The maximum number of concurrent requests of each <see cref="CallerGroup"/>.</summary>
     private const int MaxInFlight = 32;
 
-    private readonly CallerClients _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);
+    private readonly ConsoleClientFactory _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);
     private readonly int[] _inFlight = new int[3];
 
     public async Task HandleAsync(HttpContext http, string path, AuthInfo? user)
@@ -53,7 +53,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
     private async Task RespondAsync(HttpContext http, string path, CallerGroup group)
     {
-        ConnectionCharges charges = services.AccountFinder.ChargesOf(http);
+        ConnectionCallMemory charges = services.AccountFinder.ChargesOf(http);
         (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
         string token = CallMetadata.WithoutScheme(http.Request.Headers.Authorization.ToString());
         await using EtcdClient client = _clients.Create(http, token, call =>

@@ -19,7 +19,7 @@ namespace Quorate.Server.Api.Gateway;
 /// <summary>
 /// A gRPC method as the JSON gateway serves it: its requests and responses are JSON in the bodies of an HTTP POST.
 /// </summary>
-internal abstract class GatewayMethod(IMethod method, MethodRecorder recorder)
+internal abstract class GatewayMethod(IMethod method, MethodCallRecorder recorder)
 {
     /// <summary>Escapes only what JSON requires.</summary>
     public static readonly JsonWriterOptions JsonOptions = new()
@@ -30,7 +30,7 @@ internal abstract class GatewayMethod(IMethod method, MethodRecorder recorder)
 
     public IMethod Method => method;
 
-    public MethodRecorder Recorder => recorder;
+    public MethodCallRecorder Recorder => recorder;
 
     /// <summary>Reads the request, calls the service, and writes the response.</summary>
     /// <exception cref="RpcException">The call failed before any part of the response was written.</exception>
@@ -57,7 +57,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
 
     private readonly Func<byte[], TRequest> _parse;
 
-    protected GatewayMethod(Method<TRequest, TResponse> method, MethodRecorder recorder)
+    protected GatewayMethod(Method<TRequest, TResponse> method, MethodCallRecorder recorder)
         : base(method, recorder)
     {
         Func<DeserializationContext, TRequest> read = method.RequestMarshaller.ContextualDeserializer;
@@ -75,7 +75,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// <summary>Reads the request of a method that takes a single one.</summary>
     protected async Task<TRequest> ReadRequestAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
     {
-        var body = new JsonRequests(http.Request, call.Memory, limits, isStream: false);
+        var body = new JsonRequestReader(http.Request, call.Memory, limits, isStream: false);
         call.Request = await body.ReadAsync(json => Parse(json, call, limits), call.CancellationToken);
         return (TRequest)call.Request!;
     }
@@ -99,9 +99,9 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             throw new RpcException(MessagePrefix.TooLarge(bytes.Length, limits.MaxReceiveBytes));
         }
 
-        int parts = RequestType == TxnRequest.Descriptor ? TxnParts.Count(bytes) : 0;
+        int parts = RequestType == TxnRequest.Descriptor ? TxnPartCounter.Count(bytes) : 0;
         RequestValidation.CheckParts(parts, limits.MaxTxnOperations);
-        call.HoldRequest(((long)CallMemory.RequestCopies * bytes.Length) + ((long)parts * TxnParts.ParsedSize));
+        call.HoldRequest(((long)CallMemory.RequestCopies * bytes.Length) + ((long)parts * TxnPartCounter.ParsedSize));
         return _parse(bytes);
     }
 
@@ -119,7 +119,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             }
             else
             {
-                MessageChunks.BeginBody(http);
+                HttpChunkFraming.BeginBody(http);
             }
         }
     }
@@ -134,7 +134,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         {
             if (!held.TryAdd(Math.Min(Copies * size, call.Account.Budget.Limit / 4)))
             {
-                throw BudgetError.Error();
+                throw MemoryBudgetError.Error();
             }
 
             await call.Account.StartJob().TurnAsync();
@@ -144,7 +144,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         Recorder.Sent(call, size);
         BeginAnswer(http, call);
         ReadOnlyMemory<byte> rest = Convert(message);
-        MessageChunks.BeginMessage(http, rest.Length);
+        HttpChunkFraming.BeginMessage(http, rest.Length);
         await call.WritePiecesAsync(() =>
         {
             int count = Math.Min(rest.Length, 2 * LargeSize);
@@ -153,7 +153,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             held?.Touch();
             return !rest.IsEmpty;
         }, cancellation);
-        MessageChunks.EndMessage(http);
+        HttpChunkFraming.EndMessage(http);
     }
 
     private ReadOnlyMemory<byte> Convert(IMessage message)
@@ -181,7 +181,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     protected sealed class Requests(GatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCall call,
         GatewayLimits limits) : IAsyncStreamReader<TRequest>
     {
-        private readonly JsonRequests _body = new(http.Request, call.Memory, limits, isStream: true);
+        private readonly JsonRequestReader _body = new(http.Request, call.Memory, limits, isStream: true);
 
         public TRequest Current { get; private set; } = null!;
 

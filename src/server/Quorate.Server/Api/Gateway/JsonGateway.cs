@@ -23,11 +23,11 @@ internal sealed class JsonGateway
 {
     private readonly FrozenDictionary<string, GatewayMethod> _methods;
     private readonly ServiceContext _context;
-    private readonly OldClients _oldClients;
+    private readonly OldClientAdvice _oldClients;
 
     public JsonGateway(GrpcServices services, ServiceContext context, MemberMetrics metrics)
     {
-        _oldClients = new OldClients(context);
+        _oldClients = new OldClientAdvice(context);
         _context = context;
         var binder = new Binder(services, context, metrics);
         services.Bind(binder);
@@ -53,7 +53,7 @@ internal sealed class JsonGateway
 
         _methods.TryGetValue(path, out GatewayMethod? method);
         await (http.WebSockets.IsWebSocketRequest
-            ? SocketCall.RunAsync(http, method?.Method.Type is not (MethodType.DuplexStreaming or MethodType.ClientStreaming),
+            ? WebSocketCall.RunAsync(http, method?.Method.Type is not (MethodType.DuplexStreaming or MethodType.ClientStreaming),
                 post => AnswerAsync(post, method))
             : AnswerAsync(http, method));
         return true;
@@ -73,19 +73,19 @@ internal sealed class JsonGateway
         else
         {
             await CallAsync(http, method);
-            await MessageChunks.EndBodyAsync(http);
+            await HttpChunkFraming.EndBodyAsync(http);
         }
     }
 
     private async Task CallAsync(HttpContext http, GatewayMethod method)
     {
-        MethodRecorder recorder = method.Recorder;
+        MethodCallRecorder recorder = method.Recorder;
         recorder.Started(version: null);
         Status status = ReadTimeout(http, out TimeSpan? timeout);
-        using (WorkCounter.Call? work =
+        using (GatewayCallCounter.Call? work =
             recorder is { IsUnary: true, IsLongLived: false } ? _context.GatewayWork.Begin() : null)
         {
-            ConnectionCharges charges = _context.AccountFinder.ChargesOf(http);
+            ConnectionCallMemory charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
             using Activity? span = RequestSpans.BeginCall(call);
             Activity.Current = span ?? Activity.Current;
@@ -183,9 +183,9 @@ internal sealed class JsonGateway
             body.Write("\n"u8);
         }
 
-        MessageChunks.BeginMessage(http, body.WrittenCount);
+        HttpChunkFraming.BeginMessage(http, body.WrittenCount);
         http.Response.BodyWriter.Write(body.WrittenSpan);
-        MessageChunks.EndMessage(http);
+        HttpChunkFraming.EndMessage(http);
         await http.Response.BodyWriter.FlushAsync(http.RequestAborted);
     }
 
@@ -253,14 +253,14 @@ internal sealed class JsonGateway
                 ? new WatchGatewayMethod(watch, services.Watches, new CallRules(method.FullName, context), recorder)
                 : new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
-        private void Add(IMethod method, Func<MethodRecorder, GatewayMethod> create)
+        private void Add(IMethod method, Func<MethodCallRecorder, GatewayMethod> create)
         {
             if (!services.Offers(method) || RpcMethod.All[method.FullName].Paths is not [_, ..] paths)
             {
                 return;
             }
 
-            GatewayMethod made = create(new MethodRecorder(method, metrics, context));
+            GatewayMethod made = create(new MethodCallRecorder(method, metrics, context));
             foreach (string path in paths)
             {
                 Methods[path] = made;

@@ -12,7 +12,7 @@ namespace Quorate.Server.Api.Gateway;
 /// scheduler, as fast as the client receives them.
 /// </summary>
 internal sealed class KvGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, KvService service, CallRules rules, MethodRecorder recorder)
+    Method<TRequest, TResponse> method, KvService service, CallRules rules, MethodCallRecorder recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
@@ -55,7 +55,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         Recorder.Sent(call, size);
         BeginAnswer(http, call);
         using var writer = new Utf8JsonWriter(http.Response.BodyWriter, JsonOptions);
-        var json = new LazyJson(writer, response);
+        var json = new KvJsonWriter(writer, response);
         using var abortable = new AbortableResponse(call.CancellationToken);
         response.Read.Failed += abortable.End;
         try

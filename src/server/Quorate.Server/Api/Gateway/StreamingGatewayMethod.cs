@@ -15,7 +15,7 @@ internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMetho
     private readonly Func<HttpContext, GatewayLimits, IServerStreamWriter<TResponse>, GatewayCall, Task> _handler;
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse> handler,
-        MethodRecorder recorder)
+        MethodCallRecorder recorder)
         : base(method, recorder)
     {
         _handler = async (http, limits, responses, call) =>
@@ -23,7 +23,7 @@ internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMetho
     }
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse> handler,
-        MethodRecorder recorder)
+        MethodCallRecorder recorder)
         : base(method, recorder)
     {
         _handler = (http, limits, responses, call) => handler(new Requests(this, http, call, limits), responses, call);

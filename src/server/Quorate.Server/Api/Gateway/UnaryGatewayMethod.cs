@@ -8,7 +8,7 @@ namespace Quorate.Server.Api.Gateway;
 /// Serves a unary gRPC method as JSON: the body of the HTTP request is one message, and so is that of the response.
 /// </summary>
 internal sealed class UnaryGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodRecorder recorder)
+    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodCallRecorder recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class

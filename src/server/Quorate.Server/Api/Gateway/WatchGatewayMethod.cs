@@ -14,14 +14,14 @@ namespace Quorate.Server.Api.Gateway;
 /// Serves the gRPC method Watch as JSON. It converts events one after another, as fast as the client receives them.
 /// </summary>
 internal sealed class WatchGatewayMethod(
-    Method<WatchRequest, WatchResponse> method, WatchService service, CallRules rules, MethodRecorder recorder)
+    Method<WatchRequest, WatchResponse> method, WatchService service, CallRules rules, MethodCallRecorder recorder)
     : GatewayMethod<WatchRequest, WatchResponse>(method, recorder)
 {
     public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) => rules.RunStreamAsync(
         () => service.WatchInFrames(new Requests(this, http, call, limits), new Frames(this, http, call), call), call);
 
     private sealed class Frames(WatchGatewayMethod method, HttpContext http, GatewayCall call)
-        : IServerStreamWriter<WatchFrame>, IResumableWriter
+        : IServerStreamWriter<LazyWatchResponse>, IResumableWriter
     {
         private readonly IHttpRequestLifetimeFeature? _request = http.Features.Get<IHttpRequestLifetimeFeature>();
 
@@ -35,28 +35,28 @@ internal sealed class WatchGatewayMethod(
 
         public void BreakOff() => _request?.Abort();
 
-        public Task WriteAsync(WatchFrame message) => WriteAsync(message, CancellationToken.None);
+        public Task WriteAsync(LazyWatchResponse message) => WriteAsync(message, CancellationToken.None);
 
-        public async Task WriteAsync(WatchFrame message, CancellationToken cancellationToken)
+        public async Task WriteAsync(LazyWatchResponse message, CancellationToken cancellationToken)
         {
             method.Recorder.Sent(call, message.Size);
             method.BeginAnswer(http, call);
-            if (MessageChunks.IsFramed(http))
+            if (HttpChunkFraming.IsFramed(http))
             {
                 // A chunk begins with its length. Converting the message twice finds that without keeping the text.
                 using var counter = new Utf8JsonWriter(Stream.Null, JsonOptions);
-                await call.WritePiecesAsync(new WatchJson(counter, message).WritePiece, cancellationToken);
-                MessageChunks.BeginMessage(http, LineStart.Length + counter.BytesCommitted + LineEnd.Length);
+                await call.WritePiecesAsync(new WatchJsonWriter(counter, message).WritePiece, cancellationToken);
+                HttpChunkFraming.BeginMessage(http, LineStart.Length + counter.BytesCommitted + LineEnd.Length);
             }
 
             http.Response.BodyWriter.Write(LineStart);
             using (var writer = new Utf8JsonWriter(http.Response.BodyWriter, JsonOptions))
             {
-                await call.WritePiecesAsync(new WatchJson(writer, message).WritePiece, cancellationToken);
+                await call.WritePiecesAsync(new WatchJsonWriter(writer, message).WritePiece, cancellationToken);
             }
 
             http.Response.BodyWriter.Write(LineEnd);
-            MessageChunks.EndMessage(http);
+            HttpChunkFraming.EndMessage(http);
             await call.FlushAsync(http.RequestAborted).WaitAsync(cancellationToken);
         }
     }

@@ -27,7 +27,7 @@ internal sealed class Contender
     private readonly ServerCallContext _call;
     private readonly LockQueue _queue;
     private readonly bool _grantsLease;
-    private QueueEntry? _entry;
+    private LockKeyWrite? _entry;
     private bool _hasGrantedLease;
 
     /// <param name="lease">The caller's lease; 0 to grant a new one.</param>
@@ -54,7 +54,7 @@ internal sealed class Contender
     /// Enters the queue and waits for the lock. Returns the write with which the call entered, and a revision at which it held
     /// the lock.
     /// </summary>
-    public async Task<(QueueEntry Entry, long HeldAt)> AcquireAsync()
+    public async Task<(LockKeyWrite Entry, long HeldAt)> AcquireAsync()
     {
         AuthInfo? caller = await AuthorizeAsync().ConfigureAwait(false);
         (_call as ClientCall)?.NeedsOutcome = true;
@@ -114,7 +114,7 @@ internal sealed class Contender
 
     /// <summary>
     /// Writes the call's key, even if it exists. An existing key keeps its place in the queue, and the write makes the condition
-    /// fail of any <see cref="AbandonedKey.Removal"/> that an earlier call has under way.
+    /// fail of any <see cref="AbandonedLockKey.Removal"/> that an earlier call has under way.
     /// </summary>
     /// <remarks>
     /// A proposal can be applied long after its call has timed out and the client has retried. It must then neither overwrite a
@@ -122,7 +122,7 @@ internal sealed class Contender
     /// nobody has written the key since this member read it, and only a call that is still running tries again. The last attempt
     /// has no condition. Otherwise, among many concurrent calls with one lease, only one would succeed in each round.
     /// </remarks>
-    private async Task<QueueEntry> EnterAsync(AuthInfo? caller)
+    private async Task<LockKeyWrite> EnterAsync(AuthInfo? caller)
     {
         for (int attempt = 1; ; attempt++)
         {
@@ -158,10 +158,10 @@ internal sealed class Contender
         [new() { RequestPut = put }, new() { RequestRange = new RangeRequest { Key = Key, KeysOnly = true } }];
 
     /// <param name="written">The response to <see cref="PutAndRead"/>.</param>
-    private static QueueEntry EntryOf(TxnResponse written)
+    private static LockKeyWrite EntryOf(TxnResponse written)
     {
         KeyValue own = written.Responses[1].ResponseRange.Kvs[0];
-        return new QueueEntry(own.CreateRevision, own.ModRevision, own.Version);
+        return new LockKeyWrite(own.CreateRevision, own.ModRevision, own.Version);
     }
 
     /// <summary>Waits until the entry is the oldest in the queue, and returns a revision at which it held the lock.</summary>
@@ -178,7 +178,7 @@ internal sealed class Contender
     /// that revision, the commit of the entry is itself the confirmation.
     /// </para>
     /// </remarks>
-    private async Task<long> WaitAsync(QueueEntry entry)
+    private async Task<long> WaitAsync(LockKeyWrite entry)
     {
         (KeyValue? predecessor, long readAt) =
             await _queue.ReadPredecessorAsync(entry.Created, entry.Revision).ConfigureAwait(false);
@@ -206,7 +206,7 @@ internal sealed class Contender
     /// log orders the two: either this write comes first and makes the removal's condition fail, or it comes second, and this
     /// call sees that the key is gone.
     /// </summary>
-    private async ValueTask ConfirmAsync(QueueEntry entry)
+    private async ValueTask ConfirmAsync(LockKeyWrite entry)
     {
         (KeyValue? own, _) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
         if (own?.ModRevision == entry.Revision)
@@ -228,7 +228,7 @@ internal sealed class Contender
     /// Checks that the key still exists on this member with the same creation revision, and returns the revision of that read.
     /// Otherwise the call has lost its place, and this throws.
     /// </summary>
-    private async Task<long> RequireKeyAsync(QueueEntry entry)
+    private async Task<long> RequireKeyAsync(LockKeyWrite entry)
     {
         (KeyValue? own, long revision) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
         return own?.CreateRevision == entry.Created ? revision : throw EtcdErrors.SessionExpired;
@@ -256,7 +256,7 @@ internal sealed class Contender
     /// </summary>
     private async Task WithdrawAsync()
     {
-        AbandonedKey? abandoned = _table.Leave(Key, _entry);
+        AbandonedLockKey? abandoned = _table.Leave(Key, _entry);
         if (_hasGrantedLease)
         {
             await CleanUpAsync(new() { LeaseRevoke = new LeaseRevokeRequest { ID = Lease } }).ConfigureAwait(false);

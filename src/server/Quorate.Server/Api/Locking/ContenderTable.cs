@@ -8,14 +8,14 @@ namespace Quorate.Server.Api.Locking;
 internal sealed class ContenderTable
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<ByteString, (int Calls, AbandonedKey? Abandoned)> _keys = [];
+    private readonly Dictionary<ByteString, (int Calls, AbandonedLockKey? Abandoned)> _keys = [];
 
     /// <summary>Adds a call, which must later <see cref="Leave"/>.</summary>
     public void Join(ByteString key)
     {
         lock (_lock)
         {
-            (int calls, AbandonedKey? abandoned) = _keys.GetValueOrDefault(key);
+            (int calls, AbandonedLockKey? abandoned) = _keys.GetValueOrDefault(key);
             _keys[key] = (calls + 1, abandoned);
         }
     }
@@ -25,12 +25,12 @@ internal sealed class ContenderTable
     /// clean up if it has failed too. Other calls get null, because the key is still in use.
     /// </summary>
     /// <param name="failed">The call's entry, if it has one and has failed.</param>
-    public AbandonedKey? Leave(ByteString key, QueueEntry? failed)
+    public AbandonedLockKey? Leave(ByteString key, LockKeyWrite? failed)
     {
         lock (_lock)
         {
-            _keys.Remove(key, out (int Calls, AbandonedKey? Abandoned) use);
-            AbandonedKey? abandoned = failed is null ? use.Abandoned : AbandonedKey.Merge(use.Abandoned, failed);
+            _keys.Remove(key, out (int Calls, AbandonedLockKey? Abandoned) use);
+            AbandonedLockKey? abandoned = failed is null ? use.Abandoned : AbandonedLockKey.Merge(use.Abandoned, failed);
             if (use.Calls == 1)
             {
                 return abandoned;

@@ -36,9 +36,9 @@ internal static class GrpcRoutes
             new CallRules(KeepAlive, context).Around<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
                 services.Leases.LeaseKeepAlive),
             response => response.CalculateSize(), (response, memory) => response.WriteTo(memory.Span), observers[KeepAlive]));
-        table.Replace(new StreamMethod<WatchRequest, WatchFrame>(
+        table.Replace(new StreamMethod<WatchRequest, LazyWatchResponse>(
             Watch, WatchRequest.Parser.ParseFrom,
-            new CallRules(Watch, context).Around<WatchRequest, WatchFrame>(services.Watches.WatchInFrames),
+            new CallRules(Watch, context).Around<WatchRequest, LazyWatchResponse>(services.Watches.WatchInFrames),
             frame => frame.Size, (frame, memory) => frame.Write(memory.Span), observers[Watch]));
         return table;
     }

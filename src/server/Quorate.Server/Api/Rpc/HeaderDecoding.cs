@@ -13,7 +13,7 @@ internal static class HeaderDecoding
         ":authority" => s_authority,
 
         // Latin-1 gives one character for each byte, so that the bytes can be checked.
-        _ when header.Equals(ClientVersion.Header, StringComparison.OrdinalIgnoreCase) => Encoding.Latin1,
+        _ when header.Equals(ApiVersionHeader.Header, StringComparison.OrdinalIgnoreCase) => Encoding.Latin1,
         _ => null,
     };
 }

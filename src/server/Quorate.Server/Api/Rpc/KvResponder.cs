@@ -35,6 +35,6 @@ internal sealed class KvResponder(KvService service, CallRules rules, CallObserv
     }
 
     private Task SendAsync(GrpcCall call, object response) => response is LazyResponse lazy
-        ? LazySender.SendAsync(call, lazy, observer).AsTask()
-        : MessageSender.SendAsync(call, (IMessage)response, observer);
+        ? KvResponseSender.SendAsync(call, lazy, observer).AsTask()
+        : UnaryResponseSender.SendAsync(call, (IMessage)response, observer);
 }

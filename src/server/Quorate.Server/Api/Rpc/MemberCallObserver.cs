@@ -12,7 +12,7 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
 {
     private static readonly TimeSpan s_sendTimeout = TimeSpan.FromMilliseconds(500);
 
-    private readonly MethodRecorder _recorder = new(method, all, context);
+    private readonly MethodCallRecorder _recorder = new(method, all, context);
 
     public override int MaxReceiveBytes => context.MaxReceiveBytes;
 
@@ -20,14 +20,14 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
 
     public override Status Started(GrpcCall call)
     {
-        string? version = call.MetadataOf(ClientVersion.Header);
+        string? version = call.MetadataOf(ApiVersionHeader.Header);
         _recorder.Started(version);
         if (IsLongLived)
         {
             context.CountLongLived(1);
         }
 
-        return ClientVersion.IsValid(version) ? Status.DefaultSuccess
+        return ApiVersionHeader.IsValid(version) ? Status.DefaultSuccess
             : new Status(EtcdErrors.InvalidClientApiVersion.Code, EtcdErrors.InvalidClientApiVersion.Message);
     }
 

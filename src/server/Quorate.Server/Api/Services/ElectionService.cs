@@ -16,7 +16,7 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
     public override async Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context)
     {
         var contender = new Contender(services, contenders, request.Name, request.Lease, context) { Value = request.Value };
-        (QueueEntry entry, _) = await contender.AcquireAsync().ConfigureAwait(false);
+        (LockKeyWrite entry, _) = await contender.AcquireAsync().ConfigureAwait(false);
         return new CampaignResponse
         {
             Header = services.Header(entry.Revision),

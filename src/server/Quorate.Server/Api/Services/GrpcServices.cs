@@ -40,9 +40,9 @@ internal sealed class GrpcServices(ServiceContext services)
         Protocol.Health.Health.BindService(binder, Health);
         Protocol.Locks.Lock.BindService(binder, new LockService(services, _contenders));
         Election.BindService(binder, new ElectionService(services, _contenders));
-        Protocol.Observing.Calls.BindService(binder, new CallService(services));
-        Protocol.SpaceUse.Space.BindService(binder, new SpaceService(services));
+        Protocol.Observing.Calls.BindService(binder, new CallReportService(services));
+        Protocol.SpaceUse.Space.BindService(binder, new SpaceUsageService(services));
         Protocol.Tenants.Limits.BindService(binder, new LimitService(services));
-        Protocol.Verdicts.Contacts.BindService(binder, new ContactService(services));
+        Protocol.Verdicts.Contacts.BindService(binder, new PeerContactService(services));
     }
 }

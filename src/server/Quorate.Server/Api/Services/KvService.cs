@@ -214,7 +214,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         if (SlowCallLog.IsSlowRead(services.Member, readStart, out TimeSpan took))
         {
             IEnumerable<string> counts = message.Responses.Select(each => CountText(response, each.ResponseRange));
-            SlowCallLog.LogSlowRead(services.Member, "read-only txn ", took, RequestText.Of(request),
+            SlowCallLog.LogSlowRead(services.Member, "read-only txn ", took, RequestLogText.Of(request),
                 $"responses:<{string.Join(' ', counts)}> size:{ResponseOutline.SizeOf(response, message)}");
         }
 
@@ -247,7 +247,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         if (SlowCallLog.IsSlowRead(services.Member, start, out TimeSpan took))
         {
             var message = (RangeResponse)response.Message;
-            SlowCallLog.LogSlowRead(services.Member, "read-only range ", took, RequestText.OfCall(request),
+            SlowCallLog.LogSlowRead(services.Member, "read-only range ", took, RequestLogText.OfCall(request),
                 $"{CountText(response, message)} size:{ResponseOutline.SizeOf(response, message)}");
         }
     }

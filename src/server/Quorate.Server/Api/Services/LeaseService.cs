@@ -55,7 +55,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
     {
         return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation),
-            LateRenewals.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)), responseStream,
+            LeaseTtlCorrection.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)), responseStream,
             (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 

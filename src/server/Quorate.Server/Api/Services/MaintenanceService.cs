@@ -123,7 +123,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 
     public override async Task<HashResponse> Hash(HashRequest request, ServerCallContext context)
     {
-        using HeldDatabase copy = await HoldAsync("hash", context).ConfigureAwait(false);
+        using ReadTransactionHold copy = await HoldAsync("hash", context).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         var response = new HashResponse { Header = services.Header() };
         response.Hash = await WholeHashAsync(copy, context).ConfigureAwait(false);
@@ -163,7 +163,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         ServerCallContext context)
     {
         long start = Stopwatch.GetTimestamp();
-        using HeldDatabase database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
+        using ReadTransactionHold database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
         using var abortable = new AbortableResponse(context.CancellationToken);
         database.Failed += abortable.End;
         string version = services.Member.Options.CompatVersion >= new Version(3, 6) ? StorageVersion.Of(services.Member) : "";
@@ -275,7 +275,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         await services.ProposeAsync<object>(new InternalRaftRequest { DowngradeInfoSet = request }, null, context)
             .ConfigureAwait(false);
 
-    private async Task<uint> WholeHashAsync(HeldDatabase copy, ServerCallContext context)
+    private async Task<uint> WholeHashAsync(ReadTransactionHold copy, ServerCallContext context)
     {
         Job job = services.AccountOf(context).StartJob();
         using IEnumerator<uint> steps = copy.Read(HashSteps).GetEnumerator();
@@ -291,7 +291,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         return hash;
     }
 
-    private async Task<HeldDatabase> HoldAsync(string holder, ServerCallContext context) => services.Member.Keyspace.OldStates
+    private async Task<ReadTransactionHold> HoldAsync(string holder, ServerCallContext context) =>
+        services.Member.Keyspace.OldStates
         .Hold(await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false), holder);
 
     /// <summary>Yields the hash so far after each bucket name and each pair.</summary>

@@ -18,7 +18,7 @@ internal static class RangeStreamSender
         response.Read.Failed += call.Stream.BreakOff;
         call.Progressed += response.Read.Touch;
         response.Prolong();
-        RowSet unsent = response.RowsOf(response.Message)!;
+        ResponseRows unsent = response.RowsOf(response.Message)!;
         long count = isWhole ? int.MaxValue : FirstCount;
         try
         {
@@ -26,7 +26,7 @@ internal static class RangeStreamSender
             {
                 await response.Job.TurnAsync();
                 call.ThrowIfCancelled();
-                var body = new LazyBody(response.NextStreamMessage(count, 2 * targetSize));
+                var body = new KvResponseBody(response.NextStreamMessage(count, 2 * targetSize));
                 await call.RecordAndSendAsync(body).ConfigureAwait(false);
                 count = NextCount(count, body.MessageSize, targetSize);
             }

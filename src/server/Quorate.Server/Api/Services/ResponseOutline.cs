@@ -55,11 +55,11 @@ internal sealed class ResponseOutline
             case RangeResponse { Header: null }:
                 return size;
             case RangeResponse range:
-                return size + Nested(SizeOf(range.Header)) + (range.More ? 2 : 0) + WireNumbers.FieldSize((ulong)range.Count);
+                return size + Nested(SizeOf(range.Header)) + (range.More ? 2 : 0) + WireFieldWriter.FieldSize((ulong)range.Count);
             case PutResponse put:
                 return size + Nested(SizeOf(put.Header));
             case DeleteRangeResponse delete:
-                return size + Nested(SizeOf(delete.Header)) + WireNumbers.FieldSize((ulong)delete.Deleted);
+                return size + Nested(SizeOf(delete.Header)) + WireFieldWriter.FieldSize((ulong)delete.Deleted);
             case ResponseOp operation when LazyResponse.ResultOf(operation) is { } result:
                 return Nested(SizeOf(response, result));
             case TxnResponse txn:
@@ -74,9 +74,9 @@ internal sealed class ResponseOutline
         }
     }
 
-    private static int SizeOf(ResponseHeader header) => WireNumbers.FieldSize(header.ClusterId)
-        + WireNumbers.FieldSize(header.MemberId) + WireNumbers.FieldSize((ulong)header.Revision)
-        + WireNumbers.FieldSize(header.RaftTerm);
+    private static int SizeOf(ResponseHeader header) => WireFieldWriter.FieldSize(header.ClusterId)
+        + WireFieldWriter.FieldSize(header.MemberId) + WireFieldWriter.FieldSize((ulong)header.Revision)
+        + WireFieldWriter.FieldSize(header.RaftTerm);
 
     private static long Nested(long size) => 1 + Varint.SizeOf((ulong)size) + size;
 
@@ -128,11 +128,11 @@ internal sealed class ResponseOutline
         }
     }
 
-    private void WriteNumber(int field, ulong value) => _length += WireNumbers.Field(Room(), Tag(field, NumberType), value);
+    private void WriteNumber(int field, ulong value) => _length += WireFieldWriter.Field(Room(), Tag(field, NumberType), value);
 
     private void WriteNested(int field, IMessage part)
     {
-        _length += WireNumbers.Prefix(Room(), Tag(field, BytesType), (int)SizeOf(_response, part));
+        _length += WireFieldWriter.Prefix(Room(), Tag(field, BytesType), (int)SizeOf(_response, part));
         Write(part);
     }
 
@@ -146,7 +146,7 @@ internal sealed class ResponseOutline
 
     private Span<byte> Room()
     {
-        if (_bytes.Length - _length < WireNumbers.MaxField)
+        if (_bytes.Length - _length < WireFieldWriter.MaxField)
         {
             Array.Resize(ref _bytes, 2 * _bytes.Length);
         }
@@ -156,5 +156,5 @@ internal sealed class ResponseOutline
 
     /// <param name="Offset">Its place in <see cref="Bytes"/>.</param>
     /// <param name="Tag">The tag before each pair.</param>
-    public readonly record struct Gap(int Offset, byte Tag, RowSet Rows);
+    public readonly record struct Gap(int Offset, byte Tag, ResponseRows Rows);
 }

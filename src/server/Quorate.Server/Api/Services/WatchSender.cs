@@ -13,7 +13,7 @@ namespace Quorate.Server.Api.Services;
 /// Sends the responses of one watch stream. When it has much to send, it continues in turns of the fair scheduler, so that it
 /// does not delay other callers.
 /// </summary>
-/// <param name="writer">Takes <see cref="WatchFrame"/>s or <see cref="WatchResponse"/>s.</param>
+/// <param name="writer">Takes <see cref="LazyWatchResponse"/>s or <see cref="WatchResponse"/>s.</param>
 internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer, ServerCallContext call)
 {
     /// <summary>
@@ -26,7 +26,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
 
     private readonly LoopPacer _pace = new(stream.Account);
     private readonly IResumableWriter? _resumable = writer as IResumableWriter;
-    private readonly IServerStreamWriter<WatchFrame>? _frames = writer as IServerStreamWriter<WatchFrame>;
+    private readonly IServerStreamWriter<LazyWatchResponse>? _frames = writer as IServerStreamWriter<LazyWatchResponse>;
     private long _unsent;
 
     /// <summary>The bytes that were sent but not yet added to the load statistics, and the key of their first event.</summary>
@@ -65,15 +65,15 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
 
         long start = Stopwatch.GetTimestamp();
         services.Member.Options.Metrics.WatchEvents.Add(output.Events.Count);
-        using PreviousPairs? previous = output is { WithPrevious: true, Events: [var first, ..] }
-            ? new PreviousPairs(services.Member.Keyspace, first.Revision, output.IsLive)
+        using PreviousValueReader? previous = output is { WithPrevious: true, Events: [var first, ..] }
+            ? new PreviousValueReader(services.Member.Keyspace, first.Revision, output.IsLive)
             : null;
         int eventCost = previous is null ? 1 : 4;
-        for (WatchFrame? frame = new(services.Member, output, previous); frame is not null; frame = frame.Next())
+        for (LazyWatchResponse? frame = new(services.Member, output, previous); frame is not null; frame = frame.Next())
         {
             while (frame.AddEvents(services.MaxReceiveBytes))
             {
-                await _pace.StepAsync(WatchFrame.EventsPerStep * eventCost);
+                await _pace.StepAsync(LazyWatchResponse.EventsPerStep * eventCost);
             }
 
             await _pace.StepAsync(1 + (frame.Count * (long)eventCost) + (frame.Size / 4096));
@@ -90,7 +90,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         return true;
     }
 
-    private Task WriteAsync(WatchFrame frame, bool isLast, CancellationToken cancellation)
+    private Task WriteAsync(LazyWatchResponse frame, bool isLast, CancellationToken cancellation)
     {
         if (_frames is null)
         {

@@ -27,7 +27,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
     /// <summary>Like <c>Watch</c>, but writes encoded responses instead of protobuf messages.</summary>
     public Task WatchInFrames(IAsyncStreamReader<WatchRequest> requestStream,
-        IServerStreamWriter<WatchFrame> responseStream, ServerCallContext context) =>
+        IServerStreamWriter<LazyWatchResponse> responseStream, ServerCallContext context) =>
         RunAsync(requestStream, responseStream, context);
 
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)

@@ -69,7 +69,7 @@ internal sealed class LimitTable
         {
             for (PrefixNode? node = Innermost(changes[index].Key); node is not null; node = node.Outer)
             {
-                (node.Limit as ByteLimit)?.Add(revision, changes[index]);
+                (node.Limit as PrefixByteLimit)?.Add(revision, changes[index]);
             }
         }
     }

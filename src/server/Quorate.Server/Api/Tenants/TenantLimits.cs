@@ -21,7 +21,7 @@ namespace Quorate.Server.Api.Tenants;
 internal sealed class TenantLimits
 {
     private readonly IMember _member;
-    private readonly ScanRunner _scans;
+    private readonly SizeScanRunner _scans;
     private readonly UncertainWrites _uncertain;
     private readonly Lock _loadLock = new();
     private readonly Lock _lock = new();
@@ -34,7 +34,7 @@ internal sealed class TenantLimits
     public TenantLimits(IMember member)
     {
         _member = member;
-        _scans = new ScanRunner(member);
+        _scans = new SizeScanRunner(member);
         _uncertain = new UncertainWrites(member, Release);
         member.Auth.Changed += Load;
         Load();
@@ -259,15 +259,15 @@ internal sealed class TenantLimits
         Kind.WritesPerSecond => new WriteRateLimit(role, _member.Options.Time),
         Kind.Watchers => new WatcherLimit(role, WatchesOf(role.User)),
         Kind.Leases => new LeaseLimit(role, _member.Leases.Owners),
-        Kind.Keys => new KeyLimit(role, _member.Keyspace),
-        _ => new ByteLimit(role, _member.Keyspace, _scans),
+        Kind.Keys => new KeyCountLimit(role, _member.Keyspace),
+        _ => new PrefixByteLimit(role, _member.Keyspace, _scans),
     };
 
     private void ForgetSizes()
     {
         foreach (ActiveLimit limit in All)
         {
-            (limit as ByteLimit)?.Forget();
+            (limit as PrefixByteLimit)?.Forget();
         }
     }
 

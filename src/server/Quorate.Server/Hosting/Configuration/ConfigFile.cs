@@ -97,7 +97,7 @@ internal sealed class ConfigFile
         foreach ((string name, YamlValue value, int line) in mapping.Entries)
         {
             string key = prefix + name.ToLowerInvariant();
-            if (FileKeys.IsSection(key))
+            if (ConfigFileKeys.IsSection(key))
             {
                 if (value is YamlValue.Mapping section)
                 {
@@ -112,7 +112,7 @@ internal sealed class ConfigFile
             {
                 SetOld(old, key, value, line);
             }
-            else if (FileKeys.FlagOf(key) is not { } flag)
+            else if (ConfigFileKeys.FlagOf(key) is not { } flag)
             {
                 WarnOfUnusedKey(key, line);
             }
@@ -157,7 +157,7 @@ internal sealed class ConfigFile
     private void WarnOfUnusedKey(string key, int line)
     {
         (string, object?)[] fields = [("path", _path), ("line", line), ("key", key)];
-        _result.Warn(NotRead, FileKeys.HintFor(key) is { } hint ? [.. fields, ("hint", hint)] : fields);
+        _result.Warn(NotRead, ConfigFileKeys.HintFor(key) is { } hint ? [.. fields, ("hint", hint)] : fields);
     }
 
     private void WarnIfRepeated(string key, int line)

@@ -14,7 +14,7 @@ internal sealed class AuthFlags(FlagReader flags)
     public Flag<long> BcryptCost { get; } = flags.Unsigned("bcrypt-cost", "10",
         "Cost factor of bcrypt for hashing passwords, from 4 to 31.");
 
-    public Flag<long> TokenTtl { get; } = flags.Unsigned("auth-token-ttl", "300", NumberUnit.Seconds,
+    public Flag<long> TokenTtl { get; } = flags.Unsigned("auth-token-ttl", "300", IntegerFlagUnit.Seconds,
         "Time after which an unused 'simple' token expires, in seconds.");
 
     public bool HasValidBcryptCost => BcryptCost.Value is >= MinBcryptCost and <= MaxBcryptCost;

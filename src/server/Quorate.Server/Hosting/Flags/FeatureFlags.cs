@@ -46,7 +46,7 @@ internal sealed class FeatureFlags(FlagReader flags)
         "During a cluster downgrade, how often to check whether the downgrade has finished.");
 
     public Flag<long> BootstrapDefragThresholdMegabytes { get; } = flags.Unsigned("bootstrap-defrag-threshold-megabytes", "0",
-        NumberUnit.Mebibytes,
+        IntegerFlagUnit.Mebibytes,
         "Defragment the database at startup if that would free at least this many megabytes; 0 means never defragment at "
         + "startup.");
 

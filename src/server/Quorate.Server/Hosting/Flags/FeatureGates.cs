@@ -35,7 +35,7 @@ public sealed class FeatureGates
     {
         foreach (string[] parts in Split(text))
         {
-            _set[parts[0]] = FlagValues.ToBoolean(parts[^1]);
+            _set[parts[0]] = FlagValueParser.ToBoolean(parts[^1]);
         }
 
         foreach ((string name, (bool isBeta, _)) in s_known)

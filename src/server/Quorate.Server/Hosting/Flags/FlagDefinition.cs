@@ -17,7 +17,7 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     public bool IsOnlyInQuorate { get; init; }
 
     /// <summary>What an integer flag counts, if that is a size or a time.</summary>
-    public NumberUnit? Unit { get; init; }
+    public IntegerFlagUnit? Unit { get; init; }
 
     /// <summary>Replaces the check of <see cref="Kind"/>. Returns why a value is invalid; null if it is valid.</summary>
     public Func<string, string?>? Validate { get; init; }
@@ -27,8 +27,8 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
 
     /// <summary>Returns why a value is invalid; null if it is valid.</summary>
     public string? GetValidationError(string value) =>
-        Validate is null ? FlagValues.GetValidationError(Kind, ToPlain(value)) : Validate(value);
+        Validate is null ? FlagValueParser.GetValidationError(Kind, ToPlain(value)) : Validate(value);
 
-    /// <inheritdoc cref="NumberUnit.ToPlain"/>
+    /// <inheritdoc cref="IntegerFlagUnit.ToPlain"/>
     public string ToPlain(string value) => Unit?.ToPlain(value) ?? value;
 }

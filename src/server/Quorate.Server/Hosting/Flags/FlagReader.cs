@@ -24,37 +24,37 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
         Read(Define(name, FlagKind.Text, defaultValue, help, key, validate), text => text);
 
     public Flag<bool> Boolean(string name, string defaultValue, string help, string? key = null) =>
-        Read(Define(name, FlagKind.Boolean, defaultValue, help, key), FlagValues.ToBoolean);
+        Read(Define(name, FlagKind.Boolean, defaultValue, help, key), FlagValueParser.ToBoolean);
 
     /// <param name="zeroMeans">The value that a default of 0 stands for.</param>
     public Flag<long> Integer(string name, string defaultValue, string help, string? zeroMeans = null) =>
-        Read(Define(name, FlagKind.Integer, defaultValue, help), FlagValues.ToInteger, zeroMeans);
+        Read(Define(name, FlagKind.Integer, defaultValue, help), FlagValueParser.ToInteger, zeroMeans);
 
-    public Flag<long> Integer(string name, string defaultValue, NumberUnit unit, string help) =>
-        Read(Define(name, FlagKind.Integer, defaultValue, help) with { Unit = unit }, FlagValues.ToInteger);
+    public Flag<long> Integer(string name, string defaultValue, IntegerFlagUnit unit, string help) =>
+        Read(Define(name, FlagKind.Integer, defaultValue, help) with { Unit = unit }, FlagValueParser.ToInteger);
 
-    public Flag<long> Unsigned(string name, string defaultValue, NumberUnit unit, string help) =>
-        Read(Define(name, FlagKind.Unsigned, defaultValue, help) with { Unit = unit }, FlagValues.ToInteger);
+    public Flag<long> Unsigned(string name, string defaultValue, IntegerFlagUnit unit, string help) =>
+        Read(Define(name, FlagKind.Unsigned, defaultValue, help) with { Unit = unit }, FlagValueParser.ToInteger);
 
     public Flag<long> Unsigned(string name, string defaultValue, string help, Func<string, string?>? validate = null) =>
-        Read(Define(name, FlagKind.Unsigned, defaultValue, help, validate: validate), FlagValues.ToInteger);
+        Read(Define(name, FlagKind.Unsigned, defaultValue, help, validate: validate), FlagValueParser.ToInteger);
 
     /// <param name="zeroMeans">The value that a default of 0 stands for.</param>
     public Flag<TimeSpan> Duration(string name, string defaultValue, string help, string? key = null, string? zeroMeans = null) =>
-        Read(Define(name, FlagKind.Duration, defaultValue, help, key), FlagValues.ToDuration, zeroMeans);
+        Read(Define(name, FlagKind.Duration, defaultValue, help, key), FlagValueParser.ToDuration, zeroMeans);
 
     public Flag<IReadOnlyList<EtcdUrl>> Urls(string name, string defaultValue, string help) =>
-        Read(Define(name, FlagKind.Urls, defaultValue, help), text => FlagValues.ToUrls(text, defaultValue));
+        Read(Define(name, FlagKind.Urls, defaultValue, help), text => FlagValueParser.ToUrls(text, defaultValue));
 
     public Flag<IReadOnlyList<string>> Endpoints(string name, string help) =>
-        Read(Define(name, FlagKind.Endpoints, "", help), FlagValues.ToList);
+        Read(Define(name, FlagKind.Endpoints, "", help), FlagValueParser.ToList);
 
     public Flag<IReadOnlyList<string>> List(string name, string defaultValue, string help, string? key = null,
         Func<string, string?>? validate = null) =>
-        Read(Define(name, FlagKind.List, defaultValue, help, key, validate), FlagValues.ToList);
+        Read(Define(name, FlagKind.List, defaultValue, help, key, validate), FlagValueParser.ToList);
 
     public Flag<IReadOnlyList<string>> FileOnlyList(string name, string key) =>
-        Read(Define(name, FlagKind.List, "", "", key) with { IsFileOnly = true }, FlagValues.ToList);
+        Read(Define(name, FlagKind.List, "", "", key) with { IsFileOnly = true }, FlagValueParser.ToList);
 
     private FlagDefinition Define(string name, FlagKind kind, string defaultValue, string help, string? key = null,
         Func<string, string?>? validate = null) =>

@@ -30,10 +30,10 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> SnapshotCatchUpEntries { get; } = flags.Unsigned("snapshot-catchup-entries", "5000",
         "Number of log entries to keep after a snapshot, so that slow followers can catch up without receiving the snapshot.");
 
-    public Flag<long> HeartbeatInterval { get; } = flags.Unsigned("heartbeat-interval", "100", NumberUnit.Milliseconds,
+    public Flag<long> HeartbeatInterval { get; } = flags.Unsigned("heartbeat-interval", "100", IntegerFlagUnit.Milliseconds,
         "Time between the leader's heartbeats, in milliseconds.");
 
-    public Flag<long> ElectionTimeout { get; } = flags.Unsigned("election-timeout", "1000", NumberUnit.Milliseconds,
+    public Flag<long> ElectionTimeout { get; } = flags.Unsigned("election-timeout", "1000", IntegerFlagUnit.Milliseconds,
         "Time that a follower waits for a heartbeat before it starts an election, in milliseconds.");
 
     public Flag<bool> InitialElectionTickAdvance { get; } = flags.Boolean("initial-election-tick-advance", "true",
@@ -58,7 +58,7 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<bool> MemoryMlock { get; } = flags.Boolean("memory-mlock", "false",
         "Lock the process's memory, including the database pages that it has read, so that it is not swapped out. Linux only.");
 
-    public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0", NumberUnit.Bytes,
+    public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0", IntegerFlagUnit.Bytes,
         "Database size in bytes at which the member raises the NOSPACE alarm and rejects writes. 0 means a quarter of the disk's "
         + "size, but at least 2 GiB and at most 8 GiB. A negative value disables the quota.");
 
@@ -76,16 +76,16 @@ internal sealed class MemberFlags(FlagReader flags)
     public Flag<long> MaxTxnOps { get; } = flags.Unsigned("max-txn-ops", "128",
         "Maximum number of operations in a transaction.");
 
-    public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", NumberUnit.Bytes,
+    public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", IntegerFlagUnit.Bytes,
         "Maximum size of a client request, in bytes.");
 
-    public Flag<long> MemoryBytes { get; } = flags.OnlyInQuorate.Unsigned("memory-bytes", "0", NumberUnit.Bytes,
+    public Flag<long> MemoryBytes { get; } = flags.OnlyInQuorate.Unsigned("memory-bytes", "0", IntegerFlagUnit.Bytes,
         "Memory in bytes by which the member sizes its buffers for clients and for the log. It is not a hard limit. 0 means the "
         + "memory of the container or host. Only Quorate has this flag.");
 
     public Flag<long> MaxConcurrentStreams { get; } = flags.Unsigned("max-concurrent-streams", "4294967295",
         "Maximum number of HTTP/2 streams that each client connection may have open at the same time.",
-        validate: FlagValues.GetUInt32Error);
+        validate: FlagValueParser.GetUInt32Error);
 
     public Flag<TimeSpan> GrpcKeepAliveMinTime { get; } = flags.Duration("grpc-keepalive-min-time", "5s",
         "Minimum time between a client's keepalive pings. Clients that ping more often are disconnected.");

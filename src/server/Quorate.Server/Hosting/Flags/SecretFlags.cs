@@ -11,7 +11,7 @@ internal sealed class SecretFlags(FlagReader flags)
 
     public Flag<IReadOnlyList<string>> Hosts { get; } = flags.List("cluster-secret-hosts", "",
         "Comma-separated host names and IP addresses to add to this member's certificates, such as those of a load balancer.",
-        validate: value => FlagValues.ToList(value).FirstOrDefault(host => !Identity.IsHost(host.Trim())) is { } wrong
+        validate: value => FlagValueParser.ToList(value).FirstOrDefault(host => !Identity.IsHost(host.Trim())) is { } wrong
             ? $"\"{wrong}\" is neither a host name nor an IP address" : null);
 
     public Flag<TimeSpan> CertLifetime { get; } = flags.Duration("cluster-secret-cert-lifetime",

@@ -114,7 +114,7 @@ internal sealed class SecurityFlags(FlagReader flags)
 
     public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
         "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS); '*' allows all.",
-        validate: value => value == "*" ? null : FlagValues.GetUrlsError(value));
+        validate: value => value == "*" ? null : FlagValueParser.GetUrlsError(value));
 
     public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",
         "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all.");

@@ -33,7 +33,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     private static readonly TimeSpan s_changeTimeout = TimeSpan.FromSeconds(10);
 
     private readonly JoinFlags _flags;
-    private readonly PeerCalls _calls;
+    private readonly AddressedMemberIds _calls;
     private readonly ConnectionSettings _tls;
     private readonly bool _allowsPlainLogin;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
@@ -47,7 +47,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
     /// <param name="tls">The settings for endpoints with TLS; null for the defaults.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, PeerCalls calls)
+    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, AddressedMemberIds calls)
     {
         (_flags, _calls, _allowsPlainLogin) = (flags, calls, urls.Any(url => !url.IsTls));
         _tls = new ConnectionSettings { Tls = tls };

@@ -29,7 +29,7 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
     public Func<string, CancellationToken, Task<IPAddress[]>> Resolve { get; init; } = FindAddressesAsync;
 
     /// <summary>Returns the options with URLs to listen on and to announce, for peers and for clients.</summary>
-    public async Task<(EtcdOptions Options, ChosenHosts Chosen)> ApplyAsync(CancellationToken cancellation)
+    public async Task<(EtcdOptions Options, AdvertisedHosts Chosen)> ApplyAsync(CancellationToken cancellation)
     {
         SecurityFlags security = options.Security;
 
@@ -44,7 +44,7 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
         bool isLoopback = await HasLoopbackAsync(_names.Select(each => each.Name), cancellation).ConfigureAwait(false);
         await ChooseAsync(options.Member.ListenClientUrls, options.Clustering.AdvertiseClientUrls, clientsUseTls, ClientPort,
             security.CertFile.Value).ConfigureAwait(false);
-        return (options.With(changes), new ChosenHosts(address, _names) { PeerNameIsLoopbackHere = isLoopback });
+        return (options.With(changes), new AdvertisedHosts(address, _names) { PeerNameIsLoopbackHere = isLoopback });
 
         async Task ChooseAsync(Flag<IReadOnlyList<EtcdUrl>> listen, Flag<IReadOnlyList<EtcdUrl>> advertise, bool usesTls,
             int port, string certFile)
@@ -121,10 +121,10 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
                 return null;
             }
 
-            (IPEndPoint? before, string? last) = ChosenHosts.Read(options.Record).Names
+            (IPEndPoint? before, string? last) = AdvertisedHosts.Read(options.Record).Names
                 .Where(each => each.Listener.Port == place.Port && certificate.Match(each.Name))
                 .OrderByDescending(each => each.Listener.Equals(place)).FirstOrDefault();
-            string? name = await CertifiedHost.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
+            string? name = await CertificateHostName.ChooseAsync(certificate, place.Address, _hostsToJoin, last,
                 host => Resolve(host, cancellation), LocalAddresses.Contains).ConfigureAwait(false);
             if ((name ?? last) is null)
             {
@@ -204,7 +204,7 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
                 return source;
             }
 
-            if (ChosenHosts.Read(options.Record).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
+            if (AdvertisedHosts.Read(options.Record).Address is { } last && last.Equals(LocalAddresses.SourceFor(last)))
             {
                 log.Info("chose the address of the last start, because this host has no route to --join",
                     ("host", last.ToString()));

@@ -15,7 +15,7 @@ namespace Quorate.Server.Hosting.Network;
 /// </summary>
 /// <param name="isNewCluster">Whether this is the first start of an initial member, which cannot know of a cluster.</param>
 /// <param name="calls">For a member that has --join and no data, records who calls it; otherwise null.</param>
-internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, PeerCalls? calls) : IAsyncDisposable
+internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, AddressedMemberIds? calls) : IAsyncDisposable
 {
     private readonly TaskCompletionSource<RequestDelegate> _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task<WebApplication>? _application;

@@ -61,8 +61,8 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         | (_flags.TlsMaxVersion.Value == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
 
     /// <summary>Reports on the certificates until the member stops.</summary>
-    public void Watch(Member member) => new CertificateWatch(member, [.. ListUses()], _secret is null ? null
-        : new SecretWatch(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
+    public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses()], _secret is null ? null
+        : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
 
     private static ReloadingFile<ClusterSecret>? OpenSecret(SecretFlags flags, EtcdLog log)
     {
@@ -87,11 +87,11 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         }
     }
 
-    private IEnumerable<CertificateUse> ListUses()
+    private IEnumerable<TlsRoleInspector> ListUses()
     {
         if (options.PeerListenUrls.Any(url => url.IsTls))
         {
-            yield return CertificateUse.OfServer("peer", Peers);
+            yield return TlsRoleInspector.OfServer("peer", Peers);
             if (Peers.ClientCertFile.Length > 0)
             {
                 yield return new("peer_client", Peers.OwnAsClient, Peers.ClientCertFile, Peers.Trust, Peers.TrustedCaFile);
@@ -101,7 +101,7 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         if (options.ClientListenUrls.Concat(options.Member.ListenClientHttpUrls.Value)
             .Concat(options.Monitoring.ListenMetricsUrls.Value).Any(url => url.IsTls))
         {
-            yield return CertificateUse.OfServer("server", Clients);
+            yield return TlsRoleInspector.OfServer("server", Clients);
         }
 
         if (options.Join.IsUsed && JoinFiles is var files
@@ -117,9 +117,9 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         return new TlsFiles
         {
             Issued = new RenewingCertificate(_secret!, select,
-                () => new Identity(Owner, User: null) { Hosts = SecretUrls.FindHosts(options) }, lifetime,
+                () => new Identity(Owner, User: null) { Hosts = ClusterSecretUrls.FindHosts(options) }, lifetime,
                 TimeProvider.System),
-            Callers = new TlsConnections(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
+            Callers = new TlsCallerRegistry(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
             CertFile = path,
             KeyFile = path,
             TrustedCaFile = path,

@@ -102,7 +102,7 @@ internal static class ComponentOptions
         Console = options.Security.Console.Value switch
         {
             "read-only" => ConsoleMode.ReadOnly,
-            var text => FlagValues.ToBoolean(text) ? ConsoleMode.On : ConsoleMode.Off,
+            var text => FlagValueParser.ToBoolean(text) ? ConsoleMode.On : ConsoleMode.Off,
         },
         LogsCalls = options.Logging.Level.Value.Equals("debug", StringComparison.OrdinalIgnoreCase),
         SlowCall = options.Logging.WarningUnaryRequestDuration.PositiveOrFallback,

@@ -125,7 +125,7 @@ public sealed class EtcdOptions
     internal string WalDirectory =>
         Member.WalDir.Value is { Length: > 0 } directory ? directory : Path.Combine(DataDirectory, "member", "wal");
 
-    internal MemberRecord Record => new(LocalFileSystem.Instance, DataDirectory);
+    internal MemberMarkerFiles Record => new(LocalFileSystem.Instance, DataDirectory);
 
     /// <summary>The quota of the database in bytes; negative for none.</summary>
     internal long QuotaBytes =>
@@ -193,18 +193,18 @@ public sealed class EtcdOptions
 
     public string Text(string name) => _values.TryGetValue(name, out string? value) ? value : ServerFlags.ByName[name].Default;
 
-    public bool Boolean(string name) => FlagValues.ToBoolean(Text(name));
+    public bool Boolean(string name) => FlagValueParser.ToBoolean(Text(name));
 
-    public long Integer(string name) => FlagValues.ToInteger(ServerFlags.ByName[name].ToPlain(Text(name)));
+    public long Integer(string name) => FlagValueParser.ToInteger(ServerFlags.ByName[name].ToPlain(Text(name)));
 
-    public TimeSpan Duration(string name) => FlagValues.ToDuration(Text(name));
+    public TimeSpan Duration(string name) => FlagValueParser.ToDuration(Text(name));
 
     /// <summary>Returns a duration, or <paramref name="whenZero"/> if it is not above zero.</summary>
     public TimeSpan Duration(string name, TimeSpan whenZero) => Duration(name) is { Ticks: > 0 } value ? value : whenZero;
 
-    public IReadOnlyList<EtcdUrl> Urls(string name) => FlagValues.ToUrls(Text(name), ServerFlags.ByName[name].Default);
+    public IReadOnlyList<EtcdUrl> Urls(string name) => FlagValueParser.ToUrls(Text(name), ServerFlags.ByName[name].Default);
 
-    public IReadOnlyList<string> List(string name) => FlagValues.ToList(Text(name));
+    public IReadOnlyList<string> List(string name) => FlagValueParser.ToList(Text(name));
 
     /// <summary>
     /// Appends to an error message the file and line at which the relevant flags are set: those that are passed, and those that

@@ -266,7 +266,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
             $"--cluster-secret provides and requires all certificates; remove {string.Join(", ", conflicts)}");
         Require(secret.CertLifetime.Value >= TimeSpan.FromSeconds(3), "--cluster-secret-cert-lifetime must be at least 3s");
 
-        string[] plain = [.. SecretUrls.FlagsOf(options).Where(flag => flag.IsSet && flag.Value.Any(url => !url.IsTls))
+        string[] plain = [.. ClusterSecretUrls.FlagsOf(options).Where(flag => flag.IsSet && flag.Value.Any(url => !url.IsTls))
             .Concat(((Flag[])[join.Endpoints, options.Clustering.InitialCluster])
                 .Where(flag => flag.IsSet && flag.Text.Contains("http://", StringComparison.OrdinalIgnoreCase)))
             .Select(flag => $"--{flag.Name}")];

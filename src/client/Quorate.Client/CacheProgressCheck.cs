@@ -1,0 +1,75 @@
+using Grpc.Core;
+using Quorate.Protocol;
+
+namespace Quorate.Client;
+
+/// <summary>
+/// Checks the progress reports of a cache's watch. etcd before 3.4.25 and 3.5.8 can report a revision before it has sent the
+/// changes up to it (spec 02 §7.5), and its proxy reports nothing. The cache then asks the cluster whether its range has changed.
+/// </summary>
+internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, WatchReader reader)
+{
+    private bool? _isTrusted;
+
+    /// <summary>
+    /// Returns the highest revision at which the cluster's range is known to have the same content as the view.
+    /// </summary>
+    /// <param name="reported">The revision of the progress report; 0 if the server sends none, like etcd's proxy.</param>
+    public async Task<long> ConfirmAsync(CacheView view, long reported, CancellationToken cancellation)
+    {
+        // A progress report counts only if its revision is later than the one at which the member confirmed this watch. An
+        // earlier one may have been made for the other watches of the shared stream, before this watch existed.
+        if (reported > reader.ConfirmedAt && (_isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false)) == true)
+        {
+            return reported;
+        }
+
+        // The report cannot be trusted, so ask the cluster. If no key in the range is newer than the view, nothing was put. If
+        // the number of keys is also the same, nothing was deleted.
+        var request = new TxnRequest
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = range.Key,
+                    RangeEnd = range.End,
+                    Target = Compare.Types.CompareTarget.Mod,
+                    Result = Compare.Types.CompareResult.Less,
+                    ModRevision = view.Revision + 1,
+                },
+            },
+            Success = { new RequestOp { RequestRange = new() { Key = range.Key, RangeEnd = range.End, CountOnly = true } } },
+        };
+        try
+        {
+            TxnResponse now = await client.CallAsync(request, EtcdClient.StartTxn, isRead: true, cancellation)
+                .ConfigureAwait(false);
+            bool isSame = now.Succeeded && now.Responses[0].ResponseRange.Count == view.Pairs.Count;
+            return isSame ? now.Header.Revision : view.Revision;
+        }
+        catch (EtcdException error) when (error.IsTransient)
+        {
+            return view.Revision;
+        }
+    }
+
+    /// <summary>
+    /// Returns whether the member runs a version that sends a progress report only after the changes that it covers; null if the
+    /// version could not be read.
+    /// </summary>
+    private async Task<bool?> AskMemberAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            string text = await client.Connection.GetVersionAsync(reader.Endpoint!, cancellation).ConfigureAwait(false);
+            return Version.TryParse(text.Split('-', '+')[0], out Version? version)
+                && (version >= new Version(3, 5, 8) || version is { Major: 3, Minor: 4, Build: >= 25 });
+        }
+        catch (RpcException error)
+        {
+            // The affected old versions answer a status request from any user, so a member that denies it must be a newer one.
+            return error.StatusCode == StatusCode.PermissionDenied ? true : null;
+        }
+    }
+}

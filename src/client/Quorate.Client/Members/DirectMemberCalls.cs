@@ -1,0 +1,92 @@
+using System.Net;
+using Grpc.Core;
+using Microsoft.Extensions.Logging.Abstractions;
+using Quorate.Client.Connections;
+
+namespace Quorate.Client.Members;
+
+/// <summary>
+/// Calls specific members by their URLs, with the TLS options and the token of a client. By default it does not log in at each
+/// URL, because learners and members without a leader cannot serve a login.
+/// </summary>
+internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDisposable
+{
+    private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
+
+    /// <summary>
+    /// Whether to log in at a URL that refuses the client's token. A member that has started from a snapshot does not know
+    /// earlier tokens, and the client's own endpoints may no longer be there to issue a new one.
+    /// </summary>
+    public bool LogsIn { get; init; }
+
+    /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
+    public TimeSpan Timeout { get; } = TimeoutOf(client);
+
+    /// <inheritdoc cref="Timeout"/>
+    public static TimeSpan TimeoutOf(ClusterConnection client) => client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
+
+    /// <summary>Makes a call once. It is not repeated after it may have arrived.</summary>
+    /// <param name="url">Null for any of the client's own endpoints.</param>
+    /// <param name="address">Which IP address to call if the URL's host name has several; null for any.</param>
+    /// <exception cref="EtcdException">The member has refused the call, or gives no answer.</exception>
+    public async Task<T> CallAsync<T>(string? url, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
+        CancellationToken cancellation, IPAddress? address = null)
+    {
+        string? token = url is null || LogsIn ? null : client.Token;
+        try
+        {
+            return await (url is null ? client : ConnectionTo(url, address)).CallAsync(call,
+                (calls, options, start) => start(calls, WithToken(options, token)), isRead: false, Timeout, cancellation)
+                .ConfigureAwait(false);
+        }
+        catch (Exception error) when (error is ArgumentException or FormatException)
+        {
+            // The URL is malformed. Members can advertise any text as their URL, so treat this like an unreachable member.
+            throw new EtcdException(StatusCode.Unavailable, $"{url} cannot be called: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Returns the options for a connection to one URL, without a user or a token.</summary>
+    public static EtcdClientOptions OptionsFor(EtcdClientOptions options, string url) => options with
+    {
+        Endpoints = [EffectiveOptions.WithoutUser(url)],
+        DiscoveryDomain = null,
+        MemberRefresh = null,
+        WaitsForMember = false,
+        User = null,
+        Password = null,
+        Token = null,
+        LoggerFactory = NullLoggerFactory.Instance,
+    };
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (ClusterConnection connection in _connections.Values)
+        {
+            await connection.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    private static CallOptions WithToken(CallOptions options, string? token) =>
+        string.IsNullOrEmpty(token) ? options : options.WithHeaders([.. options.Headers ?? [], new("token", token)]);
+
+    private ClusterConnection ConnectionTo(string url, IPAddress? address)
+    {
+        lock (_connections)
+        {
+            ClusterConnection.ThrowIfDisposed(client.Endpoints.IsDisposed);
+            if (_connections.TryGetValue((url, address), out ClusterConnection? known))
+            {
+                return known;
+            }
+
+            EtcdClientOptions options = OptionsFor(client.Options, url);
+            options = LogsIn
+                ? options with { User = client.Options.User, Password = client.Options.Password, Token = client.Token } : options;
+            return _connections[(url, address)] = new ClusterConnection(options with
+            {
+                Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
+            });
+        }
+    }
+}

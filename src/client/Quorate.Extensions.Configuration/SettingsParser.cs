@@ -1,0 +1,138 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Logging;
+using Quorate.Client;
+
+namespace Quorate.Extensions.Configuration;
+
+/// <summary>Converts pairs of etcd to settings. A JSON object or array becomes one setting for each value in it.</summary>
+internal sealed partial class SettingsParser(ILogger logger)
+{
+    private static readonly JsonDocumentOptions s_json = new()
+    {
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip
+    };
+
+    private readonly ILogger _logger = logger;
+    private Dictionary<EtcdBytes, Parsed> _last = [];
+
+    /// <summary>
+    /// Converts pairs to settings. If two keys stand for the same setting, the later one in the order of keys wins.
+    /// </summary>
+    /// <param name="prefix">
+    /// The prefix that all keys have. If it does not end with a separator, keys that continue the last name are skipped: "app"
+    /// does not include "apples".
+    /// </param>
+    public Dictionary<string, string?> Of(IEnumerable<EtcdPair> pairs, string prefix)
+    {
+        int prefixLength = System.Text.Encoding.UTF8.GetByteCount(prefix);
+        bool isWhole = prefix is "" or [.., '/' or ':'];
+        var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
+        var current = new Dictionary<EtcdBytes, Parsed>();
+        foreach (EtcdPair pair in pairs)
+        {
+            string name = System.Text.Encoding.UTF8.GetString(pair.Key.Span[prefixLength..]);
+            if (!isWhole && name is not ("" or ['/' or ':', ..]))
+            {
+                continue;
+            }
+
+            string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
+            Parsed? before = _last.GetValueOrDefault((EtcdBytes)pair.Key);
+            Parsed parsed = current[(EtcdBytes)pair.Key] = before?.Text == pair.ValueText ? before
+                : Parse(pair, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
+            foreach ((string setting, string? value) in parsed.Settings)
+            {
+                settings[setting] = value;
+            }
+        }
+
+        _last = current;
+        return settings;
+    }
+
+    private Parsed Parse(EtcdPair pair, string name, Parsed? before)
+    {
+        string text = pair.ValueText, trimmed = text.TrimStart('\uFEFF').Trim();
+        if (trimmed is ['{' or '[', ..] or [.., '}' or ']'] || (before is { IsJson: true } && JsonRemains().IsMatch(trimmed)))
+        {
+            try
+            {
+                using var json = JsonDocument.Parse(trimmed, s_json);
+                var parsed = new Parsed(text, IsJson: true, []);
+                Add(parsed.Settings, name, json.RootElement);
+                return parsed;
+            }
+            catch (Exception error) when (error is JsonException or InvalidOperationException)
+            {
+                if (before is { IsJson: true })
+                {
+                    LogMalformed(pair.KeyText, "its last valid settings stay", LineOf(error));
+                    return before with { Text = text };
+                }
+
+                // Log an error only if the value really looks like JSON. Other values, such as templates and IPv6 addresses, have
+                // brackets too.
+                if (JsonStart().IsMatch(trimmed))
+                {
+                    LogMalformed(pair.KeyText, "it is taken as text", LineOf(error));
+                }
+            }
+        }
+
+        return new Parsed(text, IsJson: false, name.Length > 0 ? new() { [name] = text } : []);
+    }
+
+    private static void Add(Dictionary<string, string?> settings, string name, JsonElement value)
+    {
+        switch (value.ValueKind)
+        {
+            case JsonValueKind.Object:
+                foreach (JsonProperty property in value.EnumerateObject())
+                {
+                    Add(settings, Join(name, property.Name), property.Value);
+                }
+
+                break;
+            case JsonValueKind.Array:
+                int index = 0;
+                foreach (JsonElement item in value.EnumerateArray())
+                {
+                    Add(settings, Join(name, index++.ToString(CultureInfo.InvariantCulture)), item);
+                }
+
+                break;
+            default:
+                settings[name] = value.ValueKind == JsonValueKind.Null ? null : value.ToString();
+                break;
+        }
+    }
+
+    private static string Join(string name, string rest) => name.Length == 0 ? rest : ConfigurationPath.Combine(name, rest);
+
+    /// <summary>
+    /// Returns the line at which parsing failed. Only this number is logged, because the parser's message can quote secrets.
+    /// </summary>
+    private static long LineOf(Exception error) => 1 + ((error as JsonException)?.LineNumber ?? 0);
+
+    [GeneratedRegex("""^[\[{\s]*["']""")]
+    private static partial Regex JsonStart();
+
+    /// <summary>
+    /// Matches what is typically left of a damaged JSON object: a quoted name followed by a colon, or an empty text.
+    /// </summary>
+    [GeneratedRegex("""^$|[^\\]["']\s*:""")]
+    private static partial Regex JsonRemains();
+
+    [LoggerMessage(1, LogLevel.Error, "The value of {Key} is malformed JSON, so {Outcome}; see its line {Line}")]
+    private partial void LogMalformed(string key, string outcome, long line);
+
+    /// <summary>
+    /// The current value of a key, and the settings parsed from it. If a JSON value has become malformed, the settings are still
+    /// those of the last valid value.
+    /// </summary>
+    private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings);
+}

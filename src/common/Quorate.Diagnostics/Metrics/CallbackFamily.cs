@@ -1,0 +1,25 @@
+using Quorate.Server.Operations.Metrics;
+
+namespace Quorate.Diagnostics.Metrics;
+
+/// <summary>Metrics whose labels and values a function returns whenever they are read.</summary>
+internal sealed class CallbackFamily(string name, string help, MetricKind kind, string[] labelNames,
+    Func<IEnumerable<(string[] Labels, double Value)>> read)
+    : MetricFamily(name, help, kind)
+{
+    public override void Write(MetricText text)
+    {
+        (string Labels, double Value)[] series = [.. read()
+            .Select(one => (Metrics.Labels.Text(Name, labelNames, one.Labels), one.Value))];
+        if (series.Length == 0)
+        {
+            return;
+        }
+
+        text.Head(Name, Help, Kind);
+        foreach ((string labels, double value) in series.OrderBy(one => one.Labels, StringComparer.Ordinal))
+        {
+            text.Line(Name, "", labels, value);
+        }
+    }
+}

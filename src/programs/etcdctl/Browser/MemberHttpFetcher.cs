@@ -1,0 +1,44 @@
+using System.Net;
+using Grpc.Core;
+using Quorate.Client.Connections;
+
+namespace Quorate.Etcdctl.Browser;
+
+/// <summary>
+/// Fetches what a member serves only over HTTP, such as its metrics. It stays with one member while that responds, because the
+/// pages compute rates from consecutive values, which must come from the same member.
+/// </summary>
+internal sealed class MemberHttpFetcher(ClusterConnection client)
+{
+    private EndpointAddress? _address;
+
+    /// <summary>Returns null for a path that the pages do not use, or that the member does not serve.</summary>
+    public async Task<byte[]?> GetAsync(string path, CancellationToken stop)
+    {
+        for (int attempt = 0; attempt < 2 && path is "/metrics" or "/quorate/load" or "/quorate/revisions"; attempt++)
+        {
+            try
+            {
+                await client.AuthenticateAsync(null, stop);
+                EndpointAddress address = _address ??=
+                    (await client.Endpoints.NextAsync(new Deadline(client.Options, client.Options.CallTimeout), stop)).Address;
+                return await MemberHttp.GetAsync(client, address, path, stop);
+            }
+            catch (HttpRequestException error) when (error.StatusCode is { } status)
+            {
+                if (status != HttpStatusCode.Unauthorized || !client.ForgetToken())
+                {
+                    break;
+                }
+            }
+            catch (Exception error)
+                when (error is HttpRequestException or OperationCanceledException or RpcException or EtcdException)
+            {
+                _address = null;
+                break;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,58 @@
+using System.Net;
+using System.Net.Sockets;
+using Quorate.Transport;
+using Quorate.Transport.NameResolution;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>Replaces the addresses that members announce with the operator's names, which stay valid when hosts move.</summary>
+internal sealed class HostNameSubstitution
+{
+    /// <summary>The address that Debian and Ubuntu give the name of the host in /etc/hosts.</summary>
+    private static readonly IPAddress s_ofOwnName = IPAddress.Parse("127.0.1.1");
+
+    public Func<string, Task<IPAddress[]>> Resolve { get; init; } = host => MemberAddresses.FindAsync(host, default);
+
+    /// <summary>Returns the URLs, each with the name that resolves to its address on this host, if there is one.</summary>
+    /// <param name="urls">The members' https URLs.</param>
+    /// <param name="given">The endpoints that the operator has typed.</param>
+    public async Task<string[]> ApplyAsync(IEnumerable<string> urls, IEnumerable<string> given)
+    {
+        (string Name, IPAddress[] Addresses)[] names = await Task.WhenAll(given
+            .Where(text => ClientEndpoint.GetValidationError(text) is null).Select(text => ClientEndpoint.Parse(text).Place)
+            .OfType<DnsEndPoint>().Select(place => place.Host).Distinct().Select(TryResolveAsync)).ConfigureAwait(false);
+        return [.. urls.Select(Rename).Distinct().Order(StringComparer.Ordinal)];
+
+        string Rename(string url) => ClientEndpoint.Parse(url).Place is IPEndPoint place
+            && names.OrderBy(each => each.Addresses.Length).FirstOrDefault(each => each.Addresses.Contains(place.Address)
+                || (each.Addresses.Contains(s_ofOwnName) && IsLocal(place.Address))).Name is { } name
+            ? $"https://{name}:{place.Port}" : url;
+    }
+
+    private static bool IsLocal(IPAddress address)
+    {
+        try
+        {
+            // This only looks up the route, and sends nothing.
+            using var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
+            socket.Connect(address, 9);
+            return !IPAddress.IsLoopback(address) && address.Equals((socket.LocalEndPoint as IPEndPoint)?.Address);
+        }
+        catch (SocketException)
+        {
+            return false;
+        }
+    }
+
+    private async Task<(string Name, IPAddress[] Addresses)> TryResolveAsync(string name)
+    {
+        try
+        {
+            return (name, await Resolve(name).ConfigureAwait(false));
+        }
+        catch (SocketException)
+        {
+            return (name, []);
+        }
+    }
+}

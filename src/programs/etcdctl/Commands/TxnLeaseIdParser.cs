@@ -1,0 +1,48 @@
+using System.Globalization;
+using Quorate.CommandLine;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>
+/// Reads the ID in the comparison lease("key") = "ID" of a transaction. Users copy it from "lease grant", which prints 16
+/// hexadecimal digits, or from JSON output, which has decimal numbers. Reading it in the wrong base would silently run the wrong
+/// branch of the transaction, so a text that could have come from either source is refused.
+/// </summary>
+internal static class TxnLeaseIdParser
+{
+    /// <summary>Returns null if the text is not an ID.</summary>
+    /// <exception cref="CommandException">The text could mean two different IDs.</exception>
+    public static long? Parse(string text)
+    {
+        if (IsAmbiguous(text, out long asDecimal, out long asHex))
+        {
+            throw new CommandException(ExitCodes.InvalidInput, $"the lease ID \"{text}\" could be hexadecimal or decimal. "
+                + $"Write \"{text.Insert(asHex < 0 ? 1 : 0, "0x")}\" for the hexadecimal ID that `lease grant` prints, "
+                + $"or \"{SpellDecimal(asDecimal)}\" for the decimal number");
+        }
+
+        if (GoText.TryInt64(text, out long id, out _))
+        {
+            return id;
+        }
+
+        string hex = text switch
+        {
+            ['0', 'x' or 'X', not ('-' or '+'), ..] => text[2..],
+            ['-', '0', 'x' or 'X', ..] => "-" + text[3..],
+            _ => text,
+        };
+        return GoText.TryHexInt64(hex, out id, out _) ? id : null;
+    }
+
+    /// <summary>Whether a decimal number is also, character for character, what the tools print for another ID.</summary>
+    private static bool IsAmbiguous(string text, out long asDecimal, out long asHex)
+    {
+        asHex = 0;
+        return GoText.TryInt64(text, out asDecimal, out _) && GoText.TryHexInt64(text, out asHex, out _)
+            && asHex != asDecimal && GoText.LeaseId(asHex) == text;
+    }
+
+    /// <summary>A printed ID never has a plus sign or 17 digits, so either of these marks a number as decimal.</summary>
+    private static string SpellDecimal(long id) => id < 0 ? id.ToString("D17", CultureInfo.InvariantCulture) : $"+{id}";
+}

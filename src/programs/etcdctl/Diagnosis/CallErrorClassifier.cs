@@ -1,0 +1,30 @@
+using Grpc.Core;
+using Quorate.Client.Connections;
+using Quorate.CommandLine;
+
+namespace Quorate.Etcdctl.Diagnosis;
+
+/// <summary>Tells from the failed call behind an error which checks can find its cause.</summary>
+internal static class CallErrorClassifier
+{
+    /// <summary>Whether no member could be reached, or none has answered in time.</summary>
+    public static bool IsUnanswered(Exception error) => CallErrorOf(error)
+        is { Code: StatusCode.DeadlineExceeded }
+        or { Code: StatusCode.Unavailable, Kind: EtcdErrorKind.Other }
+
+        // etcd 3.4 reports its own time limit with the code Unknown.
+        or { Code: StatusCode.Unknown, Kind: EtcdErrorKind.Other, IsTransient: true };
+
+    /// <summary>Whether a call can fail in this way because the cluster has no quorum.</summary>
+    public static bool MayLackQuorum(Exception error) => IsUnanswered(error) || CallErrorOf(error)?.Kind
+        is EtcdErrorKind.NoLeader or EtcdErrorKind.TimedOut or EtcdErrorKind.TimedOutDueToLeaderFailure
+        or EtcdErrorKind.TimedOutDueToConnectionLost or EtcdErrorKind.TimedOutWaitingForApply;
+
+    private static EtcdException? CallErrorOf(Exception? error) => error switch
+    {
+        EtcdException call => call,
+        RpcException call => CallFailure.Translate(call),
+        CommandException => CallErrorOf(error.InnerException),
+        _ => null,
+    };
+}

@@ -1,0 +1,56 @@
+using System.Buffers;
+using System.Text;
+
+namespace Quorate.Etcdctl.Output;
+
+/// <summary>
+/// Keeps keys and values, which are printed as raw bytes, from controlling a terminal. It escapes control characters and invalid
+/// UTF-8, for example as \x1b, and keeps line breaks and tabs. All other output is text, which the printer has escaped already.
+/// </summary>
+internal sealed class EscapingStream(Stream terminal) : Stream
+{
+    public override bool CanRead => false;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => true;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        int start = 0;
+        for (int index = 0, length; index < buffer.Length; index += length)
+        {
+            // Bytes that are not UTF-8 are escaped too: some terminals obey a lone 0x9b.
+            bool isText = Rune.DecodeFromUtf8(buffer[index..], out Rune letter, out length) == OperationStatus.Done;
+            if (isText && (!Rune.IsControl(letter) || letter.Value is '\n' or '\t'))
+            {
+                continue;
+            }
+
+            terminal.Write(buffer[start..index]);
+            terminal.Write(Encoding.ASCII.GetBytes($"\\x{(isText ? letter.Value : buffer[index]):x2}"));
+            length = isText ? length : 1;
+            start = index + length;
+        }
+
+        terminal.Write(buffer[start..]);
+    }
+
+    public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
+
+    public override void Flush() => terminal.Flush();
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+}

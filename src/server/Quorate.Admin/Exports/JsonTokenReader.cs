@@ -1,0 +1,198 @@
+using System.Text;
+using System.Text.Json;
+
+namespace Quorate.Admin.Exports;
+
+/// <summary>
+/// Reads JSON of any size token by token, as editors and shells save it: in UTF-8, UTF-16 or UTF-32, with comments and trailing
+/// commas. Bad input causes an <see cref="InvalidDataException"/> that begins with the line.
+/// </summary>
+internal sealed class JsonTokenReader : IDisposable
+{
+    /// <summary>
+    /// The limit for a string as the file spells it, which bounds the buffer. It is far above etcd's default limit for a request,
+    /// because operators raise that limit, and because base64 and escapes make a value longer.
+    /// </summary>
+    public const int MaxTokenBytes = 256 << 20;
+
+    private const int MaxTextBytes = 200;
+    private const int MaxMessageBytes = 8 << 10;
+    private const string BadText = "the text is not valid Unicode: save the file as UTF-8, and write binary data in base64";
+
+    private readonly Stream _input;
+    private readonly int _maxTokenBytes;
+    private readonly Stream? _transcoded;
+    private JsonReaderState _state = new(new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+    private byte[] _buffer = new byte[1 << 16];
+    private int _start;
+    private int _end;
+    private bool _isAtEnd;
+
+    /// <param name="input">Is left open.</param>
+    public JsonTokenReader(Stream input, int maxTokenBytes)
+    {
+        (_input, _maxTokenBytes) = (input, maxTokenBytes);
+        _end = input.ReadAtLeast(_buffer.AsSpan(0, 4), 4, throwOnEndOfStream: false);
+        if (DetectWideEncoding(_buffer.AsSpan(0, _end)) is { } encoding)
+        {
+            _transcoded = Encoding.CreateTranscodingStream(input, encoding, Encoding.UTF8, leaveOpen: true);
+            _end = Encoding.UTF8.GetBytes(encoding.GetString(_buffer, 0, _end), _buffer);
+        }
+
+        _start = _buffer.AsSpan(0, _end).StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
+    }
+
+    public int Line { get; private set; } = 1;
+
+    /// <summary>The current name, string or number in UTF-8, without escapes. Later tokens do not overwrite it.</summary>
+    public ReadOnlyMemory<byte> Bytes { get; private set; }
+
+    /// <summary>The beginning of <see cref="Bytes"/>: enough for any field name or number, and short enough to quote.</summary>
+    public string Text => Encoding.UTF8.GetString(Bytes.Span[..Math.Min(Bytes.Length, MaxTextBytes)]);
+
+    /// <summary>Advances to the next token. Returns <see cref="JsonTokenType.None"/> at the end of the input.</summary>
+    public JsonTokenType Read()
+    {
+        try
+        {
+            JsonTokenType token;
+            while ((token = ReadBuffered()) == JsonTokenType.None && !_isAtEnd)
+            {
+                Fill();
+            }
+
+            return token;
+        }
+        catch (JsonException error)
+        {
+            Line = (int)(error.LineNumber ?? 0) + 1;
+            throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; import reads the output of "
+                + "`etcdctl export` or `etcdctl get -w json`");
+        }
+        catch (InvalidOperationException)
+        {
+            throw Invalid(BadText);
+        }
+    }
+
+    /// <summary>
+    /// Skips the next line that is not blank, if it is a message that was saved together with the JSON. The line is overwritten
+    /// with spaces, so that later errors still have the right line numbers.
+    /// </summary>
+    /// <param name="isMessage">Gets the line without the white space around it.</param>
+    /// <returns>The line; null if it was not skipped.</returns>
+    public string? SkipMessage(Func<string, bool> isMessage)
+    {
+        if (!_isAtEnd && _end - _start < MaxMessageBytes)
+        {
+            Fill();
+        }
+
+        Span<byte> rest = _buffer.AsSpan(_start.._end).TrimStart(" \t\r\n"u8);
+        Span<byte> line = rest.IndexOf((byte)'\n') is >= 0 and int end ? rest[..end] : rest;
+        if (line.Length > MaxMessageBytes)
+        {
+            return null;
+        }
+
+        // Before its first message to a terminal, .NET sends these sequences, which set the mode of the keypad.
+        string text = Encoding.UTF8.GetString(line).Replace("\e[?1h", "", StringComparison.Ordinal)
+            .Replace("\e=", "", StringComparison.Ordinal).Trim();
+        if (!isMessage(text))
+        {
+            return null;
+        }
+
+        line.Fill((byte)' ');
+        return text;
+    }
+
+    /// <summary>Advances to a token that must exist.</summary>
+    public JsonTokenType Next() => Read() is not JsonTokenType.None and var token ? token
+        : throw Invalid("the file is empty or ends too early");
+
+    public void SkipValue()
+    {
+        int depth = 0;
+        do
+        {
+            depth += Next() switch
+            {
+                JsonTokenType.StartObject or JsonTokenType.StartArray => 1,
+                JsonTokenType.EndObject or JsonTokenType.EndArray => -1,
+                _ => 0,
+            };
+        }
+        while (depth > 0);
+    }
+
+    public InvalidDataException Invalid(string problem) => new($"line {Line}: {problem}");
+
+    public void Dispose() => _transcoded?.Dispose();
+
+    /// <summary>JSON begins with ASCII, so zero bytes tell the encoding even without a byte order mark.</summary>
+    private static Encoding? DetectWideEncoding(ReadOnlySpan<byte> start) => start switch
+    {
+        [0xff, 0xfe, 0, 0] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
+        [0, 0, 0xfe, 0xff] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
+        [0xff, 0xfe, _, 0] or [_, 0, _, 0] => new UnicodeEncoding(bigEndian: false, false, throwOnInvalidBytes: true),
+        [0xfe, 0xff, 0, _] or [0, _, 0, _] => new UnicodeEncoding(bigEndian: true, false, throwOnInvalidBytes: true),
+        _ => null,
+    };
+
+    private JsonTokenType ReadBuffered()
+    {
+        // If the reader knew that the input has ended, it would report a truncated file as a syntax error. This way it
+        // just returns no token, and Next reports that the file ends too early.
+        var reader = new Utf8JsonReader(_buffer.AsSpan(_start.._end), isFinalBlock: false, _state);
+        JsonTokenType token = reader.Read() ? reader.TokenType : JsonTokenType.None;
+        Line += _buffer.AsSpan(_start, (int)reader.BytesConsumed).Count((byte)'\n');
+        _start += (int)reader.BytesConsumed;
+        _state = reader.CurrentState;
+        Bytes = token == JsonTokenType.Number ? reader.ValueSpan.ToArray() : default;
+        if (token is JsonTokenType.PropertyName or JsonTokenType.String)
+        {
+            byte[] bytes = new byte[reader.ValueSpan.Length];
+            Bytes = bytes.AsMemory(0, reader.CopyString(bytes));
+        }
+
+        return token;
+    }
+
+    private void Fill()
+    {
+        _buffer.AsSpan(_start.._end).CopyTo(_buffer);
+        (_start, _end) = (0, _end - _start);
+        if (_end == _buffer.Length)
+        {
+            Grow();
+        }
+
+        try
+        {
+            _end += (_transcoded ?? _input).ReadAtLeast(_buffer.AsSpan(_end), _buffer.Length - _end, throwOnEndOfStream: false);
+        }
+        catch (DecoderFallbackException)
+        {
+            throw Invalid(BadText);
+        }
+
+        _isAtEnd = _end < _buffer.Length;
+    }
+
+    /// <summary>Enlarges the buffer, which one incomplete token fills.</summary>
+    private void Grow()
+    {
+        // The buffer may begin with the comma and the line break before the token. If this method fails, the error must name
+        // the line of the token itself.
+        int breaks = _buffer.AsSpan().Count((byte)'\n');
+        Line += breaks;
+        if (_end >= _maxTokenBytes)
+        {
+            throw Invalid($"a string is longer than {_maxTokenBytes >> 20} MiB, which is the limit of an import");
+        }
+
+        Array.Resize(ref _buffer, 2 * _end);
+        Line -= breaks;
+    }
+}

@@ -1,0 +1,84 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Admin.Undo;
+
+/// <summary>Reads past changes of a prefix from a running cluster, with a watch that ends at a given revision.</summary>
+internal static class LiveChangeReader
+{
+    /// <summary>
+    /// How many progress reports in a row show that a watch has delivered all changes. One should be enough, but before 3.4.25
+    /// and 3.5.8, etcd reports its progress while it still has changes to send (spec 02 §7.5). It sends those every 100 ms, so
+    /// several reports without a change between them mean that none is left.
+    /// </summary>
+    private const int ReportsAtEnd = 3;
+
+    /// <summary>The number of unanswered progress requests after which the watch is given up. They take five minutes.</summary>
+    private const int MaxQuestions = 3000;
+
+    private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>Returns the changes of the revisions from the first to the last, which the cluster must have reached.</summary>
+    /// <exception cref="EtcdCompactedException">One of the revisions is compacted.</exception>
+    /// <exception cref="EtcdException">The user may not read the prefix, or the connection was lost.</exception>
+    public static async IAsyncEnumerable<Event> ReadAsync(LivePrefixClient live, long first, long last,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        if (first > last)
+        {
+            yield break;
+        }
+
+        // One revision may have a million changes, which would exceed the size limit of a single response.
+        var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
+        create.Fragment = true;
+        using var watch = new WatchReader(live.Client, create, cancellation)
+        {
+            NeverResumes = true,
+            StartLimit = live.Client.StartLimit,
+        };
+        for (int reports = 0; reports < ReportsAtEnd;)
+        {
+            WatchResponse response = await ReceiveAsync(watch).ConfigureAwait(false);
+            if (response.Canceled)
+            {
+                throw response.CompactRevision > 0 ? new EtcdCompactedException(response.CompactRevision)
+                    : new EtcdException(StatusCode.Cancelled, response.CancelReason);
+            }
+
+            foreach (Event change in response.Events.TakeWhile(change => change.Kv.ModRevision <= last))
+            {
+                yield return change;
+            }
+
+            long reached = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision : 0;
+            if (reached > last || (reached == last && !response.Fragment))
+            {
+                yield break;
+            }
+
+            reports = reached == 0 && response.Header.Revision >= last ? reports + 1 : 0;
+        }
+    }
+
+    /// <summary>Waits for a response. While none comes, it asks for the progress.</summary>
+    private static async Task<WatchResponse> ReceiveAsync(WatchReader watch)
+    {
+        Task<WatchResponse> next = watch.ReadAsync();
+        for (int questions = 0; questions < MaxQuestions; questions++)
+        {
+            await ((Task)next).WaitAsync(s_quiet).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (next.IsCompleted)
+            {
+                return await next.ConfigureAwait(false);
+            }
+
+            await watch.RequestProgressAsync().ConfigureAwait(false);
+        }
+
+        throw new EtcdException(StatusCode.DeadlineExceeded, "the member has sent no changes for five minutes");
+    }
+}

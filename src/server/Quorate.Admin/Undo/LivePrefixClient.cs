@@ -1,0 +1,194 @@
+using System.Runtime.CompilerServices;
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Admin.Undo;
+
+/// <summary>
+/// The keys with one prefix in a running cluster. No call needs a permission for other keys. Its methods throw an
+/// <see cref="EtcdException"/> when the cluster refuses a call or stays unavailable.
+/// </summary>
+internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
+{
+    /// <summary>The limit that the client should have for an answer. A page above it is read again with fewer keys.</summary>
+    public const int MaxAnswerBytes = 64 << 20;
+
+    private const int ShrinkFactor = 16;
+    private const int MaxPageKeys = 1000;
+    private const int MaxCountedKeys = 10 * MaxPageKeys;
+    private const int PageBytes = 2 << 20;
+    private const int MaxAttempts = 20;
+
+    /// <summary>
+    /// The attempts for a call that a rate limit refuses. They last long enough for a user who may write one key per second, and
+    /// who has just written a transaction with 128 keys.
+    /// </summary>
+    private const int MaxAttemptsAtRateLimit = 300;
+
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
+
+    private ulong? _clusterId;
+
+    public EtcdClient Client => client;
+
+    public ByteString Prefix => prefix;
+
+    public KeyRange Range { get; } = KeyRange.Prefix(EtcdBytes.Of(prefix));
+
+    /// <summary>The ID of the cluster and its current revision, confirmed by a quorum.</summary>
+    public async Task<ResponseHeader> ReadHeadAsync(CancellationToken cancellation) =>
+        (await RangeAsync(new RangeRequest { Key = Range.Key, CountOnly = true }, cancellation).ConfigureAwait(false)).Header;
+
+    /// <summary>Whether the state at a revision can still be read.</summary>
+    public async Task<bool> HasAsync(long revision, CancellationToken cancellation)
+    {
+        try
+        {
+            await RangeAsync(new RangeRequest { Key = Range.Key, CountOnly = true, Revision = revision }, cancellation)
+                .ConfigureAwait(false);
+            return true;
+        }
+        catch (EtcdCompactedException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Reads the keys at a revision in their order. The number of keys in a page adapts to their size.</summary>
+    /// <remarks>
+    /// For each page, Go etcd counts all keys up to the end of the requested range, so reading a large range takes quadratic
+    /// time. While many keys remain, this method therefore narrows the range to the keys that share one more byte with the last
+    /// key read. When it has read those, it returns to the wider range.
+    /// </remarks>
+    /// <param name="mayAdvance">After a compaction of the revision, read the remaining keys as they are then.</param>
+    /// <exception cref="EtcdCompactedException">The revision is compacted.</exception>
+    public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = 1 };
+        var widerEnds = new Stack<ByteString>();
+        while (true)
+        {
+            RangeResponse page;
+            try
+            {
+                page = await RangeAsync(request, cancellation).ConfigureAwait(false);
+            }
+            catch (EtcdCompactedException) when (mayAdvance && request.Revision != 0)
+            {
+                request.Revision = 0;
+                continue;
+            }
+            catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
+            {
+                request.Limit = Math.Max(1, request.Limit / ShrinkFactor);
+                continue;
+            }
+
+            foreach (KeyValue pair in page.Kvs)
+            {
+                yield return pair;
+            }
+
+            request.Key = page.Kvs is [.., var last] ? ByteString.CopyFrom([.. last.Key.Span, 0]) : request.Key;
+            if (!page.More)
+            {
+                if (widerEnds.Count == 0)
+                {
+                    yield break;
+                }
+
+                request.RangeEnd = widerEnds.Pop();
+                continue;
+            }
+
+            int length = prefix.Length + widerEnds.Count + 1;
+            if (page.Count > MaxCountedKeys && length <= request.Key.Length)
+            {
+                widerEnds.Push(request.RangeEnd);
+                request.RangeEnd = KeyRange.Prefix(EtcdBytes.Of(ByteString.CopyFrom(request.Key.Span[..length]))).End;
+            }
+
+            request.Limit = Math.Clamp(request.Limit * PageBytes / page.CalculateSize(), 1,
+                Math.Min(2 * request.Limit, MaxPageKeys));
+        }
+    }
+
+    /// <summary>Reads one key; null if it does not exist.</summary>
+    /// <param name="revision">0 for the current one.</param>
+    public async Task<KeyValue?> ReadKeyAsync(ByteString key, long revision, CancellationToken cancellation) =>
+        (await RangeAsync(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false))
+            .Kvs.FirstOrDefault();
+
+    /// <summary>
+    /// Commits a transaction, and repeats it if the response is lost. That is safe only if the transaction merely reads, or if
+    /// its own writes make its conditions fail, so that it cannot take effect twice.
+    /// </summary>
+    public async Task<TxnResponse> CommitAsync(TxnRequest request, CancellationToken cancellation)
+    {
+        TxnResponse response = await RepeatAsync(() =>
+            client.CallAsync(request, EtcdClient.StartTxn, isRead: true, cancellation), cancellation).ConfigureAwait(false);
+        CheckCluster(response.Header);
+        return response;
+    }
+
+    /// <summary>Whether a lease exists and has not expired.</summary>
+    public async Task<bool> IsAliveAsync(long lease, CancellationToken cancellation)
+    {
+        var request = new LeaseTimeToLiveRequest { ID = lease };
+        LeaseTimeToLiveResponse response = await RepeatAsync(() => client.CallAsync((calls, options) =>
+            new Lease.LeaseClient(calls).LeaseTimeToLiveAsync(request, options), isRead: true, cancellation), cancellation)
+            .ConfigureAwait(false);
+        return response.TTL >= 0 && response.GrantedTTL > 0;
+    }
+
+    /// <summary>Grants a lease. If an answer is lost, a lease without keys is left over, and expires.</summary>
+    public async Task<long> GrantAsync(TimeSpan ttl, CancellationToken cancellation) =>
+        (await RepeatAsync(() => client.GrantLeaseAsync(ttl, 0, cancellation), cancellation).ConfigureAwait(false)).Id;
+
+    private async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
+    {
+        RangeResponse response = await RepeatAsync(() =>
+            client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation), cancellation).ConfigureAwait(false);
+        CheckCluster(response.Header);
+        return response;
+    }
+
+    private void CheckCluster(ResponseHeader header)
+    {
+        if ((_clusterId ??= header.ClusterId) != header.ClusterId)
+        {
+            throw new EtcdException(StatusCode.FailedPrecondition,
+                $"the endpoints belong to different clusters, {_clusterId:x} and {header.ClusterId:x}");
+        }
+    }
+
+    /// <summary>
+    /// Repeats a call while the cluster elects a leader, or while a rate limit refuses it. Nothing is repeated until the cluster
+    /// has answered once, so that a wrong endpoint is reported at once.
+    /// </summary>
+    private async Task<T> RepeatAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                return await call().ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (_clusterId is not null && attempt < AttemptsFor(error))
+            {
+                await Task.Delay(s_pause, client.Options.TimeProvider, cancellation).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private static int AttemptsFor(EtcdException error) => error switch
+    {
+        _ when EtcdErrors.IsRateLimit(error) => MaxAttemptsAtRateLimit,
+        { IsTransient: true } => MaxAttempts,
+        _ => 1,
+    };
+}

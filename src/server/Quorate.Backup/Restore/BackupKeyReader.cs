@@ -1,0 +1,42 @@
+using Google.Protobuf;
+using Quorate.Backup.Archive;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Backing;
+using Quorate.Protocol.KeyValues;
+using Quorate.Storage.Bolt;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Backup.Restore;
+
+/// <summary>Reads the keys of a past state from a backup, without restoring a member's data directory.</summary>
+internal static class BackupKeyReader
+{
+    /// <summary>
+    /// Returns the keys of a range as they were at a point, in their order. Before the first one, the database is made in a
+    /// temporary file.
+    /// </summary>
+    /// <param name="point">From <see cref="RestorePoint.Find"/>.</param>
+    /// <param name="rangeEnd">As in a request: empty for one key, and a zero byte for all from the key on.</param>
+    /// <param name="maxBytes">The memory for sorting keys. More keys need more passes over the database.</param>
+    /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
+    public static IEnumerable<KeyValue> Read(RestorePoint point, ByteString key, ByteString rangeEnd,
+        ProgressCallback? progress = null, long maxBytes = 48 << 20)
+    {
+        progress ??= (_, _, _) => { };
+        BackupSeries series = point.History;
+        using var file = ScratchFile.Create(series.Store,
+            SnapshotSummary.SizeOf(series, BaseSnapshotPicker.Candidates(point).First()));
+        BaseSnapshotName start = BaseSnapshotPicker.Copy(point, null, file.Stream, [], progress);
+        using Backend backend = Backend.Open(file.Files, file.Path, new BoltOptions { UnsafeNoSync = true });
+        ChangeReplay.Run(series, start, point.Revision, keptFrom: point.Revision, backend, null, progress);
+        using BoltReadTransaction transaction = backend.BeginCopy();
+        BoltBucket rows = transaction.Bucket(Buckets.Key)!;
+        var range = new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray());
+        progress("");
+        foreach (byte[] row in NewestRowFinder.Find(rows, range, maxBytes).Where(row => row.Length == RevisionKey.Length))
+        {
+            rows.TryGet(row, out ReadOnlySpan<byte> value);
+            yield return KeyValue.Parser.ParseFrom(value);
+        }
+    }
+}

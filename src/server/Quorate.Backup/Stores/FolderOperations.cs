@@ -1,0 +1,74 @@
+using Quorate.Storage.Files;
+
+namespace Quorate.Backup.Stores;
+
+/// <summary>Creates and syncs files and directories, and tolerates network file systems that cannot sync a directory.</summary>
+internal static class FolderOperations
+{
+    /// <summary>
+    /// The error EINVAL, which a file system returns if it cannot sync directories. Older clients for Windows shares do that.
+    /// </summary>
+    private const int InvalidArgument = 22;
+
+    private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
+
+    /// <summary>
+    /// Creates a file, or empties the one that is there. Only its owner may read it, since it has the secrets of a cluster.
+    /// </summary>
+    public static FileStream Create(string path)
+    {
+        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, BufferSize = 1 << 16 };
+        if (!OperatingSystem.IsWindows())
+        {
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        return new FileStream(path, options);
+    }
+
+    /// <summary>Makes a directory with its parents, whose names are durable as far as the file system can do that.</summary>
+    public static void CreateDirectory(string path)
+    {
+        if (!Directory.Exists(path))
+        {
+            string parent = Path.GetDirectoryName(Path.GetFullPath(path))!;
+            CreateDirectory(parent);
+            s_files.CreateDirectory(path);
+            SyncNames(parent);
+        }
+    }
+
+    /// <summary>Makes the names in a directory durable, as far as the file system can do that.</summary>
+    public static void SyncNames(string directory)
+    {
+        try
+        {
+            s_files.SyncDirectory(directory);
+        }
+        catch (IOException error) when (FileErrors.HasCode(error, InvalidArgument))
+        {
+            // The file system cannot sync directories. The server of the share decides when the names are durable.
+        }
+        catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
+        {
+            // The directory cannot be opened for a sync. This user did not create such a directory, so it has existed for some
+            // time.
+        }
+    }
+
+    /// <summary>
+    /// Runs a step that removes an unfinished file, and ignores a failure. The next claim of the folder removes unfinished files
+    /// that are left in it.
+    /// </summary>
+    public static void TryCleanUp(Action step)
+    {
+        try
+        {
+            step();
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            // Ignore this error, so that it does not hide the failure that made the cleanup necessary.
+        }
+    }
+}

@@ -1,0 +1,33 @@
+namespace Quorate.Fairness;
+
+/// <summary>
+/// Counts the memory of all calls that one account makes on one connection, and obtains their admission tickets. Each call has a
+/// <see cref="CallMemory"/> that reports here. It is thread-safe.
+/// </summary>
+internal sealed class ConnectionCallMemory(Account account, Action<int>? countWaiting)
+{
+    /// <summary>
+    /// The granted admission tickets. They are counted per connection and not per account, so that a suspended client does not
+    /// hold up other clients of the same user.
+    /// </summary>
+    private readonly PoolUsage _tickets = new(account.Budget, account.Budget.Admission.Pool);
+
+    public Account Account => account;
+
+    public Caller Caller { get; init; } = Caller.None;
+
+    public BudgetedByteCounter Bytes { get; } = account.CountCalls();
+
+    /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
+    public AdmissionTicket TakeTicket(long bytes) => account.Budget.Admission.Enter(_tickets, bytes);
+
+    /// <summary>
+    /// Tells the connection that one of its calls waits for admission, and tells it again when the wait has ended.
+    /// </summary>
+    public async Task ReportWaitAsync(AdmissionTicket ticket)
+    {
+        countWaiting?.Invoke(1);
+        await ticket.Granted.ConfigureAwait(false);
+        countWaiting?.Invoke(-1);
+    }
+}

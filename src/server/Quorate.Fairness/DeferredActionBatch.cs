@@ -1,0 +1,68 @@
+namespace Quorate.Fairness;
+
+/// <summary>
+/// Defers actions to the end of the current step of a thread, where one run serves all requests of the step. For example, an
+/// applier that finishes ten calls of one client writes to its socket once. A thread marks a step with <see cref="Begin"/> and
+/// <see cref="End"/>; outside a step, <see cref="Do"/> runs the action at once. All state is per thread, so nothing is locked.
+/// </summary>
+internal static class DeferredActionBatch
+{
+    [ThreadStatic]
+    private static List<Action>? t_later;
+
+    /// <summary>
+    /// The number of deferred actions of the current step that have been started, and so the index of the next one to run.
+    /// </summary>
+    [ThreadStatic]
+    private static int t_begun;
+
+    [ThreadStatic]
+    private static int t_depth;
+
+    /// <summary>Begins a step: actions wait for the matching <see cref="End"/>.</summary>
+    public static void Begin() => t_depth++;
+
+    public static void End()
+    {
+        try
+        {
+            // Read the count anew each time, because a running action may defer further ones.
+            while (t_depth == 1 && t_begun < t_later?.Count)
+            {
+                t_later[t_begun++]();
+            }
+        }
+        finally
+        {
+            if (t_depth == 1 && t_begun < t_later?.Count)
+            {
+                // An action has thrown. Run the remaining ones anyway: they belong to other connections and loops, which would
+                // otherwise wait forever.
+                End();
+            }
+            else if (--t_depth == 0)
+            {
+                t_later?.Clear();
+                t_begun = 0;
+            }
+        }
+    }
+
+    /// <summary>Runs the action at the end of this thread's step, or at once if there is no step.</summary>
+    public static void Do(Action action)
+    {
+        if (t_depth > 0)
+        {
+            // Requests in a row often have the same action, for example to wake a loop. Running it once is enough.
+            List<Action> later = t_later ??= [];
+            if (later.Count == t_begun || later[^1] != action)
+            {
+                later.Add(action);
+            }
+        }
+        else
+        {
+            action();
+        }
+    }
+}

@@ -1,0 +1,145 @@
+using System.Buffers;
+using Quorate.Fairness;
+
+namespace Quorate.Http.Http2;
+
+/// <summary>
+/// Collects the pieces of one message in memory that the budget counts, and may take away. It grows with the bytes that arrive,
+/// never with a length that a client announces. Once it is lost, taken or dropped, it stays empty. It is thread-safe.
+/// </summary>
+/// <param name="lost">Called at most once, on any thread, if the buffer cannot grow or is evicted.</param>
+internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
+{
+    /// <summary>
+    /// A message up to this size in bytes needs no reservation in the budget. The fixed amount that each call is charged covers
+    /// it.
+    /// </summary>
+    public const int SmallSize = 1024;
+
+    private const int ChunkSize = 16 * 1024;
+
+    private readonly Lock _gate = new();
+    private List<byte[]>? _chunks = [ArrayPool<byte>.Shared.Rent(SmallSize)];
+    private int _capacity = SmallSize;
+    private Reservation? _reservation;
+
+    /// <summary>The number of bytes that were appended.</summary>
+    public int Length { get; private set; }
+
+    /// <summary>Returns false if the content is gone.</summary>
+    public bool TryAppend(ReadOnlySpan<byte> piece)
+    {
+        lock (_gate)
+        {
+            if (_chunks is not null && TryGrow(_chunks, (long)Length + piece.Length))
+            {
+                for (int count; !piece.IsEmpty; piece = piece[count..], Length += count)
+                {
+                    count = Math.Min(piece.Length, ChunkSize - (Length % ChunkSize));
+                    piece[..count].CopyTo(_chunks[Length / ChunkSize].AsSpan(Length % ChunkSize));
+                }
+
+                return true;
+            }
+        }
+
+        Lose();
+        return false;
+    }
+
+    /// <summary>Fills a span with the bytes from an offset on. Returns false if the content is gone.</summary>
+    public bool TryRead(int offset, Span<byte> span)
+    {
+        lock (_gate)
+        {
+            if (_chunks is null)
+            {
+                return false;
+            }
+
+            for (int count; !span.IsEmpty; span = span[count..], offset += count)
+            {
+                count = Math.Min(span.Length, ChunkSize - (offset % ChunkSize));
+                _chunks[offset / ChunkSize].AsSpan(offset % ChunkSize, count).CopyTo(span);
+            }
+
+            _reservation?.Touch();
+            return true;
+        }
+    }
+
+    /// <summary>Moves the content into <see cref="PooledBytes"/>, which the budget does not count. Null if it is gone.</summary>
+    public ArraySegment<byte>? Take()
+    {
+        lock (_gate)
+        {
+            if (_chunks is null)
+            {
+                return null;
+            }
+
+            ArraySegment<byte> whole = PooledBytes.Rent(Length);
+            TryRead(0, whole);
+            TryDrop();
+            return whole;
+        }
+    }
+
+    /// <summary>Frees the content. Returns false if it was gone already.</summary>
+    public bool TryDrop()
+    {
+        lock (_gate)
+        {
+            if (_chunks is null)
+            {
+                return false;
+            }
+
+            _chunks.ForEach(OutputBuffer.Return);
+            _chunks = null;
+            _reservation?.Dispose();
+            return true;
+        }
+    }
+
+    public void Dispose() => TryDrop();
+
+    private bool TryGrow(List<byte[]> chunks, long needed)
+    {
+        if (needed <= _capacity)
+        {
+            return true;
+        }
+
+        long capacity = (needed + ChunkSize - 1) / ChunkSize * ChunkSize;
+        _reservation ??= account.Reserve(Lose);
+        if (capacity > Array.MaxLength || !_reservation.TryAdd(capacity - _capacity, account.Budget.CallHeadroom))
+        {
+            return false;
+        }
+
+        if (_capacity == SmallSize)
+        {
+            byte[] small = chunks[0];
+            chunks[0] = ArrayPool<byte>.Shared.Rent(ChunkSize);
+            small.AsSpan(0, Length).CopyTo(chunks[0]);
+            OutputBuffer.Return(small);
+        }
+
+        while (chunks.Count < capacity / ChunkSize)
+        {
+            chunks.Add(ArrayPool<byte>.Shared.Rent(ChunkSize));
+        }
+
+        _capacity = (int)capacity;
+        return true;
+    }
+
+    private void Lose()
+    {
+        if (TryDrop())
+        {
+            lost();
+        }
+    }
+}

@@ -1,0 +1,103 @@
+using System.Net;
+using System.Net.Security;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Listening;
+using Quorate.Transport;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>The data of a connection during its TLS handshake, for the log message if the connection is refused.</summary>
+internal sealed class TlsHandshakeState
+{
+    public const string NoCertificate = "tls: client didn't provide a certificate";
+
+    /// <summary>
+    /// The attempt to which the running code belongs. <see cref="HandshakeErrorCapture"/> needs it, because Kestrel reports the
+    /// reason of a failed handshake only in its log.
+    /// </summary>
+    public static readonly AsyncLocal<TlsHandshakeState?> Current = new();
+
+    private long _native;
+    private int _handshakes;
+
+    public EndPoint? Caller { get; init; }
+
+    public ConnectionMemory? Memory { get; init; }
+
+    /// <summary>The TLS stream; null until the client's hello has arrived.</summary>
+    public SslStream? Stream { get; set; }
+
+    /// <summary>Returns whether the client's certificates are accepted, and sets <see cref="Refusal"/> if not.</summary>
+    public Func<IReadOnlyList<X509Certificate2>, bool>? Verify { get; set; }
+
+    public string ServerName { get; set; } = "";
+
+    /// <summary>
+    /// The data of the client's certificate; null if there is none or it was not checked yet. They are copied, because the
+    /// certificate object does not outlive the handshake.
+    /// </summary>
+    public CallerCertificate? Certificate { get; set; }
+
+    /// <summary>The reason why the client is refused; null if there is none so far.</summary>
+    public string? Refusal { get; set; }
+
+    /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
+    public bool IsChecked { get; set; }
+
+    /// <summary>The encoded certificate that has been verified and accepted; null if there is none.</summary>
+    public byte[]? Accepted { get; set; }
+
+    /// <summary>
+    /// What the port's <c>TlsCallerRegistry</c> needs in order to close this connection when its CA is retired: the caller and
+    /// its encoded certificates. Null if the port keeps no such record, or no certificate was accepted.
+    /// </summary>
+    public (TlsCallerRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
+
+    public bool IsAdmitted { get; set; }
+
+    /// <summary>The exception that ended the handshake.</summary>
+    public Exception? Failure { get; set; }
+
+    /// <summary>The reason in the wording of Go's TLS library, for which operators search in the log.</summary>
+    public string Reason
+    {
+        get
+        {
+            if (Refusal is not null)
+            {
+                return Refusal;
+            }
+
+            return Failure is null or OperationCanceledException
+                ? "tls: the handshake was not finished in time"
+                : Describe(Failure);
+        }
+    }
+
+    /// <summary>Whether the caller closed the connection before the end of the handshake, without being refused.</summary>
+    public bool WasAbandoned => Refusal is null && Failure is { } failure and not OperationCanceledException && IsEof(failure);
+
+    /// <summary>
+    /// Updates this connection's share in the memory estimate: the bytes that OpenSSL holds for it beyond those of an ordinary
+    /// connection, and whether it is in a handshake.
+    /// </summary>
+    public void CountNative(long bytes, int handshakes = 0)
+    {
+        Memory?.AddNative(bytes - _native);
+        Memory?.AddHandshakes(handshakes - _handshakes);
+        (_native, _handshakes) = (bytes, handshakes);
+    }
+
+    private static bool IsEof(Exception failure) =>
+        failure is IOException || OpenSslReason.Of(failure) == OpenSslReason.UnexpectedEof;
+
+    private static string Describe(Exception failure) => OpenSslReason.Of(failure) switch
+    {
+        _ when IsEof(failure) => "EOF",
+        OpenSslReason.UnsupportedProtocol => "tls: client offered only unsupported versions",
+        OpenSslReason.NoPeerCertificate => NoCertificate,
+        OpenSslReason.NoSharedCipher => "tls: no cipher suite supported by both client and server",
+        _ => TlsAlert.Of(failure) ?? LibraryErrorText.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
+    };
+}

@@ -1,0 +1,223 @@
+namespace Quorate.Mvcc.Indexing;
+
+/// <summary>
+/// Consecutive keys with their revisions, in a few arrays. Most keys of a large store are in such runs: a key needs only a few
+/// more bytes than its own length, and there are few objects for the garbage collector to visit. Each key has its last put, and
+/// may have earlier revisions and a tombstone. A key that is put again gets a history next to the run. The history contains the
+/// packed revisions, too, so it is valid for all readers.
+/// </summary>
+/// <remarks>
+/// Readers use no lock. The writer only adds tombstones and complete histories, each with one volatile write. Both belong to a
+/// revision that is not yet published, so a reader gets the same result whether it sees them or not. A history is replaced only
+/// in a <see cref="Copy"/> that no reader has yet.
+/// </remarks>
+internal sealed class PackedKeyRun
+{
+    /// <summary>The fixed memory overhead of a run in bytes: its objects and the headers of its arrays.</summary>
+    private const int BaseSize = 450;
+
+    /// <summary>
+    /// The bytes that deleting a key adds: its tombstone, and its entry in a <see cref="TombstoneList"/> until the deletion is
+    /// committed.
+    /// </summary>
+    private const int DeletionSize = sizeof(ulong) + sizeof(short);
+
+    private readonly long _lowest;
+    private readonly uint[] _mains;
+    private readonly ushort[]? _subs;
+    private readonly uint[]? _created;
+    private readonly uint[]? _versions;
+    private readonly ulong[] _earlier;
+    private readonly ushort[]? _earlierEnds;
+    private ulong[]? _tombstones;
+    private KeyHistory?[]? _histories;
+
+    /// <param name="revisions">
+    /// The last put, create revision and version of each key. <paramref name="lowest"/> is subtracted from the main revisions and
+    /// create revisions, so that they fit into 32 bits.
+    /// </param>
+    /// <param name="earlier">The revisions before those, key by key, as <see cref="PackedRevision"/> encodes them.</param>
+    /// <param name="earlierEnds">The end of each key's part of <paramref name="earlier"/>.</param>
+    public PackedKeyRun(SortedKeys keys, long lowest, ReadOnlySpan<(uint Main, ushort Sub, uint Created, uint Version)> revisions,
+        ReadOnlySpan<ulong> earlier, ReadOnlySpan<ushort> earlierEnds)
+    {
+        (_earlier, _earlierEnds) = (earlier.ToArray(), earlier.IsEmpty ? null : earlierEnds.ToArray());
+        Keys = keys;
+        First = keys[0];
+        _lowest = lowest;
+        _mains = new uint[revisions.Length];
+        for (int index = 0; index < revisions.Length; index++)
+        {
+            (uint main, ushort sub, uint created, uint version) = revisions[index];
+            _mains[index] = main;
+            if (sub != 0)
+            {
+                (_subs ??= new ushort[revisions.Length])[index] = sub;
+            }
+
+            if (created != main || version != 1)
+            {
+                if (_versions is null)
+                {
+                    // All keys before this one have the version 1.
+                    _created = _mains.ToArray();
+                    _versions = new uint[revisions.Length];
+                    _versions.AsSpan(0, index).Fill(1);
+                }
+            }
+
+            if (_versions is not null)
+            {
+                _created![index] = created;
+                _versions[index] = version;
+            }
+
+            if (EarlierAt(index) is [_, .. var later])
+            {
+                CompactableAt = Math.Min(CompactableAt, later.IsEmpty ? lowest + main : PackedRevision.Decode(later[0]).Main);
+            }
+        }
+    }
+
+    public SortedKeys Keys { get; }
+
+    public byte[] First { get; }
+
+    /// <summary>
+    /// The epoch (the period between two publications of the index) in which this copy was made; -1 if it is no copy. No reader
+    /// has a copy of the current epoch, so the writer may change it in place.
+    /// </summary>
+    public long Epoch { get; private set; } = -1;
+
+    /// <summary>
+    /// Set before the writer replaces this run with a copy or a repacked run. Later revisions of its keys may be missing here.
+    /// </summary>
+    public bool IsReplaced { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+    public int Count => _mains.Length;
+
+    /// <summary>The number of tombstones. Only the writer may read it.</summary>
+    public int DeletedCount { get; private set; }
+
+    /// <summary>The lowest revision at which a compaction may remove packed revisions. Only the writer may read it.</summary>
+    public long CompactableAt { get; private set; } = long.MaxValue;
+
+    /// <summary>The memory of the run in bytes, without its histories. It includes room for deleting all its keys.</summary>
+    public long Size => BaseSize + First.Length + Keys.MemorySize + (Count * (sizeof(uint) + DeletionSize))
+        + (sizeof(ushort) * ((_subs?.Length ?? 0) + (_earlierEnds?.Length ?? 0)))
+        + (sizeof(ulong) * ((_versions?.Length ?? 0) + _earlier.Length + (_histories?.Length ?? 0)));
+
+    /// <summary>
+    /// The total length of the keys plus the size of the earlier revisions, in bytes. This is the figure that
+    /// <see cref="PackedRunBuilder.MaxBytes"/> limits.
+    /// </summary>
+    public long UnpackedBytes => Keys.TotalLength + (_earlier.Length * sizeof(ulong));
+
+    /// <summary>The histories that are not also in the tree. Only the writer may read them.</summary>
+    public IEnumerable<KeyHistory> OwnHistories => (_histories ?? []).Where(history => history is { IsInTree: false })!;
+
+    public Revision PutAt(int index) => new(_lowest + _mains[index], _subs?[index] ?? 0, false);
+
+    public long CreatedAt(int index) => _lowest + (_created ?? _mains)[index];
+
+    public long VersionAt(int index) => _versions?[index] ?? 1;
+
+    public ReadOnlySpan<ulong> EarlierAt(int index) =>
+        _earlierEnds is null ? default : _earlier.AsSpan()[(index == 0 ? 0 : _earlierEnds[index - 1]).._earlierEnds[index]];
+
+    public Revision? TombstoneAt(int index) =>
+        Volatile.Read(ref _tombstones) is { } all && Volatile.Read(ref all[index]) is not 0 and ulong bits
+            ? PackedRevision.Decode(bits) : null;
+
+    /// <summary>Returns one of a key's packed revisions, counted from the oldest; null beyond the newest.</summary>
+    public Revision? RevisionAt(int index, int position) => (position - EarlierAt(index).Length) switch
+    {
+        < 0 => PackedRevision.Decode(EarlierAt(index)[position]),
+        0 => PutAt(index),
+        1 => TombstoneAt(index),
+        _ => null,
+    };
+
+    /// <summary>Finds a key's last packed revision before another. Returns false if there is none, or a tombstone.</summary>
+    public bool TryGetBefore(int index, Revision end, out Revision revision)
+    {
+        revision = TombstoneAt(index) is { } tombstone && tombstone.CompareTo(end) < 0 ? tombstone : PutAt(index);
+        for (int back = 1; revision.CompareTo(end) >= 0; back++)
+        {
+            ReadOnlySpan<ulong> earlier = EarlierAt(index);
+            if (back > earlier.Length)
+            {
+                revision = default;
+                return false;
+            }
+
+            revision = PackedRevision.Decode(earlier[^back]);
+        }
+
+        return !revision.IsTombstone;
+    }
+
+    /// <summary>Returns how many keys before an index have a tombstone at or before a main revision.</summary>
+    public int CountDeleted(int end, long at)
+    {
+        int count = 0;
+        foreach (ulong bits in Volatile.Read(ref _tombstones) is { } all ? all.AsSpan(0, end) : default)
+        {
+            count += bits != 0 && PackedRevision.Decode(bits).Main <= at ? 1 : 0;
+        }
+
+        return count;
+    }
+
+    /// <summary>Deletes a key that has neither a tombstone nor a history. Only the writer may call it.</summary>
+    public void SetTombstone(int index, Revision tombstone)
+    {
+        if (_tombstones is null)
+        {
+            Volatile.Write(ref _tombstones, new ulong[Count]);
+        }
+
+        DeletedCount++;
+        CompactableAt = Math.Min(CompactableAt, tombstone.Main);
+        Volatile.Write(ref _tombstones![index], PackedRevision.Encode(tombstone));
+    }
+
+    /// <summary>The number of keys that have a history. Only the writer may read it.</summary>
+    public int HistoryCount { get; private set; }
+
+    /// <summary>
+    /// The bytes of packed earlier revisions that are redundant, because their key has a history that contains them too. Only the
+    /// writer may read it.
+    /// </summary>
+    public int UnusedBytes { get; private set; }
+
+    /// <summary>Returns the history of a key that was changed after it was packed; null for all others.</summary>
+    public KeyHistory? HistoryAt(int index) =>
+        Volatile.Read(ref _histories) is { } histories ? Volatile.Read(ref histories[index]) : null;
+
+    /// <summary>Sets the history of a key. Only the writer may call it.</summary>
+    public void SetHistory(int index, KeyHistory history)
+    {
+        if (_histories is null)
+        {
+            Volatile.Write(ref _histories, new KeyHistory?[Count]);
+        }
+
+        if (_histories![index] is null)
+        {
+            (HistoryCount, UnusedBytes) = (HistoryCount + 1, UnusedBytes + (EarlierAt(index).Length * sizeof(ulong)));
+        }
+
+        Volatile.Write(ref _histories[index], history);
+    }
+
+    /// <summary>Returns a run with the same packed data and a list of histories of its own.</summary>
+    public PackedKeyRun Copy(long epoch)
+    {
+        var copy = (PackedKeyRun)MemberwiseClone();
+        copy._histories = _histories?.ToArray();
+        copy.Epoch = epoch;
+        IsReplaced = true;
+        return copy;
+    }
+}

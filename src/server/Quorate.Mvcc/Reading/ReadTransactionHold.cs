@@ -1,0 +1,42 @@
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Mvcc.Reading;
+
+/// <summary>Holds one committed state of the whole database, for a copy or a hash. It disposes the transaction.</summary>
+internal sealed class ReadTransactionHold(BoltReadTransaction transaction) : StateHold
+{
+    private BoltReadTransaction? _transaction = transaction;
+
+    /// <inheritdoc cref="BoltReadTransaction.Size"/>
+    public long Size { get; } = transaction.Size;
+
+    public override BoltReadTransaction? Pages => _transaction;
+
+    /// <summary>Runs one step on the state, or throws why the hold has ended.</summary>
+    public T Read<T>(Func<BoltReadTransaction, T> step)
+    {
+        using Lock.Scope scope = Enter();
+        return step(_transaction ?? throw Failure);
+    }
+
+    /// <summary>Returns a copy of the file in parts of a size in bytes. The hold ends when the last one is read.</summary>
+    public IEnumerable<byte[]> ReadParts(int size)
+    {
+        for (long offset = 0; offset < Size; offset += size)
+        {
+            byte[] part = Read(state => state.ReadCopy(offset, (int)Math.Min(size, Size - offset)));
+            if (offset + size >= Size)
+            {
+                Dispose();
+            }
+
+            yield return part;
+        }
+    }
+
+    protected override void Release()
+    {
+        _transaction!.Dispose();
+        _transaction = null;
+    }
+}

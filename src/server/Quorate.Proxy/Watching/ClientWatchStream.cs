@@ -1,0 +1,349 @@
+using System.Collections.Concurrent;
+using System.Threading.Channels;
+using Grpc.Core;
+using Quorate.Client;
+using Quorate.Client.Watching;
+using Quorate.Fairness;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Metadata = Grpc.Core.Metadata;
+
+namespace Quorate.Proxy.Watching;
+
+/// <summary>
+/// The watch stream of one client, with its watchers. All responses go through one queue, so they stay in order. Watches are
+/// opened concurrently, but confirmed in the order of their requests, because a confirmation names no key, and clients match it
+/// to a request by that order.
+/// </summary>
+internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared, Metadata headers, string caller, Account account)
+    : IDisposable
+{
+    /// <summary>The maximum size of the responses that wait for a slow client, in bytes.</summary>
+    private const long QueueBytes = 4 * 1024 * 1024;
+
+    /// <summary>The stream stops reading requests while this many of them have no answer in the queue yet.</summary>
+    private const int MaxUnanswered = 32;
+
+    /// <summary>
+    /// The watchers by id. Only the loop that reads the client's requests changes this dictionary, so that loop may read it
+    /// without the lock.
+    /// </summary>
+    private readonly Dictionary<long, Watcher> _watchers = [];
+    private readonly ConcurrentQueue<Watcher> _ended = [];
+    private readonly CancellationTokenSource _oldToken = new();
+    private readonly Channel<bool> _unanswered = Channel.CreateBounded<bool>(MaxUnanswered);
+    private readonly CallMemory _watcherMemory = new(account);
+    private readonly TaskCompletionSource _evicted = new();
+    private Task _allAnswered = Task.CompletedTask;
+    private long _nextId;
+
+    public WatchResponseQueue Answers => field ??= new WatchResponseQueue(QueueBytes, account, () => _evicted.TrySetResult());
+
+    /// <summary>
+    /// Guards the set of watchers, and the revisions of those that share a watch. A progress notice is chosen and queued under
+    /// this lock, so no event can be queued in between and make its revision outdated.
+    /// </summary>
+    public Lock Delivery { get; } = new();
+
+    public Account Account => account;
+
+    public EtcdClient Client => client;
+
+    /// <summary>The client's headers that are forwarded to the members.</summary>
+    public Metadata Headers => headers;
+
+    /// <summary>Identifies the client's user, because only watchers with the same permissions can share a watch.</summary>
+    public string Caller => caller;
+
+    /// <summary>Ends the stream with a status after which the client authenticates again and resumes its watches.</summary>
+    public void EndForOldToken() => _ = _oldToken.CancelAsync();
+
+    public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,
+        CancellationToken cancellation)
+    {
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _oldToken.Token);
+        var resumable = responses as IResumableWriter;
+        resumable?.MakeResumable();
+        Task writing = WriteAsync(responses, ending.Token);
+        Task reading = ReadAsync(requests, ending.Token);
+        try
+        {
+            // After the client has ended its side of the stream, it still receives events (spec 02 §7.6).
+            await (await Task.WhenAny(reading, writing, _evicted.Task).ConfigureAwait(false)).ConfigureAwait(false);
+            await (await Task.WhenAny(writing, _evicted.Task).ConfigureAwait(false)).ConfigureAwait(false);
+            if (Answers.IsSending)
+            {
+                // A gRPC status cannot follow a response that is only partly sent, so reset the stream instead.
+                resumable?.BreakOff();
+            }
+
+            // The budget has evicted the queue. Use UNAVAILABLE, because clients resume their watches after that code.
+            throw new RpcException(new Status(StatusCode.Unavailable, MemoryBudget.ShortageText));
+        }
+        catch (Exception error) when (error is OperationCanceledException or IOException)
+        {
+            throw new RpcException(_oldToken.IsCancellationRequested
+                ? new Status(StatusCode.Unavailable, "grpc-proxy: the token of this stream is no longer valid")
+                : new Status(StatusCode.Cancelled, "etcdserver: watch canceled"));
+        }
+        finally
+        {
+            await ending.CancelAsync().ConfigureAwait(false);
+            await Task.WhenAll(reading, writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.WhenAll(_watchers.Values.Select(watcher => watcher.EndAsync())).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Records that a request to create a watch or to report progress has been answered, or has ended without an answer. This
+    /// makes room for another request within <c>MaxUnanswered</c>.
+    /// </summary>
+    public void CountAnswer() => _unanswered.Reader.TryRead(out _);
+
+    /// <summary>Called before a watcher queues its last response, so that the stream removes the watcher.</summary>
+    public void NoteEnd(Watcher watcher) => _ended.Enqueue(watcher);
+
+    public void Dispose()
+    {
+        Answers.Dispose();
+        foreach (Watcher watcher in _watchers.Values)
+        {
+            Release(watcher.Request);
+        }
+    }
+
+    private async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, CancellationToken cancellation)
+    {
+        while (await requests.MoveNext(cancellation).ConfigureAwait(false))
+        {
+            while (_ended.TryDequeue(out Watcher? ended))
+            {
+                await ended.Running.ConfigureAwait(false);
+                if (_watchers.GetValueOrDefault(ended.Id) == ended)
+                {
+                    await RemoveAsync(ended).ConfigureAwait(false);
+                }
+            }
+
+            await HandleAsync(requests.Current, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private async Task HandleAsync(WatchRequest request, CancellationToken cancellation)
+    {
+        switch (request.RequestUnionCase)
+        {
+            case WatchRequest.RequestUnionOneofCase.CreateRequest:
+                await CreateAsync(request.CreateRequest, cancellation).ConfigureAwait(false);
+                break;
+            case WatchRequest.RequestUnionOneofCase.CancelRequest:
+                if (_watchers.TryGetValue(request.CancelRequest.WatchId, out Watcher? watcher))
+                {
+                    await CancelAsync(watcher, cancellation).ConfigureAwait(false);
+                }
+
+                break;
+            case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
+                account.Supervisor.Observe("call", AnswerProgressAsync(request.ProgressRequest, cancellation));
+                break;
+        }
+    }
+
+    private async Task CreateAsync(WatchCreateRequest request, CancellationToken cancellation)
+    {
+        const long Refused = -1;
+        await _unanswered.Writer.WriteAsync(true, cancellation).ConfigureAwait(false);
+        CatchUpSlots.Slot slot = await shared.Slots.TakeAsync(cancellation).ConfigureAwait(false);
+        string? refusal = null;
+        if (request.WatchId != 0 && _watchers.ContainsKey(request.WatchId))
+        {
+            refusal = "mvcc: duplicate watch ID provided on the WatchStream";
+        }
+        else if (!TryCharge(request))
+        {
+            refusal = $"rpc error: code = ResourceExhausted desc = {MemoryBudget.ShortageText}";
+        }
+
+        if (refusal is not null)
+        {
+            slot.Dispose();
+            CountAnswer();
+            var answer = new WatchResponse
+            {
+                Header = new ResponseHeader(),
+                WatchId = Refused,
+                Created = true,
+                Canceled = true,
+                CancelReason = refusal,
+            };
+            await _allAnswered.WaitAsync(cancellation).ConfigureAwait(false);
+            await Answers.AddAsync(answer, maySplit: false, cancellation).ConfigureAwait(false);
+            return;
+        }
+
+        long id = request.WatchId != 0 ? request.WatchId : FreeId();
+        lock (Delivery)
+        {
+            _watchers[id] = new Watcher(this, shared, id, request, _allAnswered, slot, cancellation);
+            _allAnswered = _watchers[id].Answered;
+        }
+    }
+
+    private async Task CancelAsync(Watcher watcher, CancellationToken cancellation)
+    {
+        // Wait until the watcher's confirmation or refusal is queued. Clients match confirmations to requests by order, so if
+        // this one were missing, the client would take the next watch's confirmation for it.
+        await watcher.Answered.WaitAsync(cancellation).ConfigureAwait(false);
+        ResponseHeader header = await RemoveAsync(watcher).ConfigureAwait(false);
+        if (watcher.IsCreated)
+        {
+            var end = new WatchResponse { Header = header, WatchId = watcher.Id, Canceled = true };
+            await Answers.AddAsync(end, maySplit: false, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    /// <inheritdoc cref="Watcher.EndAsync"/>
+    private async Task<ResponseHeader> RemoveAsync(Watcher watcher)
+    {
+        lock (Delivery)
+        {
+            _watchers.Remove(watcher.Id);
+        }
+
+        ResponseHeader header = await watcher.EndAsync().ConfigureAwait(false);
+        Release(watcher.Request);
+        return header;
+    }
+
+    private bool TryCharge(WatchCreateRequest request)
+    {
+        if (!_watcherMemory.TryCharge(Watcher.SizeOf(request)))
+        {
+            return false;
+        }
+
+        bool fits = shared.Charges.TryAdd(SharedWatches.KeyOf(caller, request), account);
+        _watcherMemory.Release(fits ? 0 : Watcher.SizeOf(request));
+        return fits;
+    }
+
+    private void Release(WatchCreateRequest request)
+    {
+        _watcherMemory.Release(Watcher.SizeOf(request));
+        shared.Charges.Remove(SharedWatches.KeyOf(caller, request));
+    }
+
+    private long FreeId()
+    {
+        while (_watchers.ContainsKey(_nextId))
+        {
+            _nextId++;
+        }
+
+        return _nextId++;
+    }
+
+    private async Task AnswerProgressAsync(WatchProgressRequest request, CancellationToken cancellation)
+    {
+        try
+        {
+            Watcher[] named = [.. ProgressWatchIds.IdsOf(request).Select(_watchers.GetValueOrDefault).OfType<Watcher>()
+                .Distinct()];
+            await (named.Length == 0 ? SendProgressAsync([.. _watchers.Values], cancellation)
+                : Task.WhenAll(named.Select(watcher => SendProgressAsync(watcher, cancellation)))).ConfigureAwait(false);
+        }
+        finally
+        {
+            CountAnswer();
+        }
+    }
+
+    /// <summary>
+    /// Sends a progress notification for one watcher. It sends none if the watcher is still catching up on its own watch, or if
+    /// the member does not answer in time.
+    /// </summary>
+    private async Task SendProgressAsync(Watcher watcher, CancellationToken cancellation)
+    {
+        if (watcher.Joined is { } joined && await joined.ProgressAsync(cancellation).ConfigureAwait(false) is { } header)
+        {
+            lock (Delivery)
+            {
+                if (_watchers.GetValueOrDefault(watcher.Id) == watcher && watcher.Joined is not null
+                    && watcher.Reported <= watcher.Reached)
+                {
+                    QueueNotice(header, watcher.Id, watcher.Reached, [watcher]);
+                }
+            }
+        }
+    }
+
+    /// <summary>
+    /// Sends the revision up to which all watchers of the stream have received their events. Sends nothing if one of them still
+    /// catches up (spec 02 §7.5).
+    /// </summary>
+    private async Task SendProgressAsync(Watcher[] watchers, CancellationToken cancellation)
+    {
+        SharedWatch?[] joined = [.. watchers.Select(watcher => watcher.Joined).Distinct()];
+        if (joined.Length == 0 || joined.Contains(null))
+        {
+            return;
+        }
+
+        ResponseHeader?[] progress = await Task.WhenAll(joined.Select(watch => watch!.ProgressAsync(cancellation)))
+            .ConfigureAwait(false);
+        if (progress.Contains(null))
+        {
+            return;
+        }
+
+        // The client applies the notice to all its watchers, including those that it has created since the request. So check the
+        // current set of watchers, not the one that was passed in.
+        lock (Delivery)
+        {
+            if (_watchers.Count > 0 && _watchers.Values.All(watcher => watcher.Joined is not null))
+            {
+                QueueProgress(progress[0]!);
+            }
+        }
+    }
+
+    /// <summary>
+    /// Queues a progress notice for the whole stream, or else one for each watcher. A client resumes its watches after the
+    /// revision of a notice. If that revision were above a watcher's <see cref="Watcher.Reached"/>, the client could skip events;
+    /// if it were below its <see cref="Watcher.Reported"/>, it would get events twice. Shared watches advance independently, so
+    /// during steady writes there may never be one revision that suits all watchers.
+    /// </summary>
+    private void QueueProgress(ResponseHeader header)
+    {
+        const long AllWatchers = -1;
+        long common = _watchers.Values.Min(watcher => watcher.Reached);
+        if (_watchers.Values.All(watcher => watcher.Reported <= common))
+        {
+            QueueNotice(header, AllWatchers, common, [.. _watchers.Values]);
+            return;
+        }
+
+        foreach (Watcher watcher in _watchers.Values.Where(watcher => watcher.Reported <= watcher.Reached))
+        {
+            QueueNotice(header, watcher.Id, watcher.Reached, [watcher]);
+        }
+    }
+
+    private void QueueNotice(ResponseHeader header, long id, long revision, Watcher[] covered)
+    {
+        if (Answers.TryAdd(new WatchResponse { Header = new(header) { Revision = revision }, WatchId = id }, maySplit: false))
+        {
+            Array.ForEach(covered, watcher => watcher.Reported = revision);
+        }
+    }
+
+    private Task WriteAsync(IServerStreamWriter<WatchResponse> responses, CancellationToken cancellation) =>
+        Answers.SendAllAsync(async (response, maySplit) =>
+        {
+            foreach (WatchResponse part in maySplit ? WatchFragments.Of(response) : [response])
+            {
+                await responses.WriteAsync(part, cancellation).ConfigureAwait(false);
+            }
+        }, cancellation);
+}

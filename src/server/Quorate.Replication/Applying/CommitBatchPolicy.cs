@@ -1,0 +1,178 @@
+using Quorate.Fairness;
+using Quorate.Mvcc.Backing;
+using Quorate.Replication.Context;
+using Quorate.Server.Replication;
+using Quorate.Storage.Schema;
+using static Quorate.Raft.Verification.Invariant;
+
+namespace Quorate.Replication.Applying;
+
+/// <summary>
+/// Decides when the applier closes its batch of changes and gives it to the committer: when it is large or old, or when somebody
+/// needs the committed state. It belongs to the applier's thread.
+/// </summary>
+/// <remarks>
+/// A snapshot lets the log before it be deleted, so it must never name an index that the database on disk has not reached.
+/// <see cref="TryCapture"/> therefore describes the state and freezes the batch in one step, with no entry applied in between.
+/// The committer runs the waiting actions after that batch is durable, and before it commits another one.
+/// </remarks>
+/// <param name="describe">Returns the state at the last applied entry.</param>
+internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, DatabaseCommitter committer,
+    Func<CapturedState> describe)
+{
+    /// <summary>A batch is full, and is committed without further delay, once its changed rows take this many bytes.</summary>
+    private const int BatchBytes = 4 << 20;
+
+    /// <summary>
+    /// Callers that write much are held back this many batches before the applier would have to wait for the disk. The remaining
+    /// room is for callers that write little, and for the entries of other members.
+    /// </summary>
+    private const int SpareBatches = 2;
+
+    /// <summary>
+    /// A batch below this many bytes is small, and is committed later than usual. The fixed cost of a commit, two syncs and the
+    /// copied branch pages, would exceed the cost of its rows.
+    /// </summary>
+    private const int SmallBatchBytes = 512 << 10;
+
+    /// <summary>The longest time between two commits of small batches.</summary>
+    private static readonly TimeSpan s_smallBatchInterval = TimeSpan.FromSeconds(2);
+
+    /// <summary>
+    /// A small batch is committed when no write has arrived for this long, so that a script which writes and then inspects the
+    /// database file finds all its writes there.
+    /// </summary>
+    private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(150);
+
+    private readonly long _quota = Quota.Of(local.Options.QuotaBackendBytes);
+    private readonly MemberOptions _options = local.Options;
+    private readonly TimeProvider _time = local.Options.Time;
+    private readonly MemberState _state = local.State;
+    private readonly List<Action<CapturedState>> _captures = [];
+    private long _lastFreeze = local.Options.Time.GetTimestamp();
+
+    /// <summary>The number of changes in the current batch, and when it last grew.</summary>
+    private (int Count, long Since) _changes;
+
+    public bool IsFull => HasBatches(1) || Exceeds(1.0 / 4);
+
+    /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
+    public bool MustCommit => _captures.Count > 0 || IsFull;
+
+    /// <summary>
+    /// The time until the current batch must be committed because of its age; negative if that is overdue. It is null if the
+    /// batch is empty or another commit is running.
+    /// </summary>
+    public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle ? TimeLeft() : null;
+
+    /// <summary>
+    /// Whether the current batch is small enough to be committed later than usual. It is never delayed near the quota or on a
+    /// nearly full disk, because the checks of both count only committed data.
+    /// </summary>
+    private bool MayWaitLonger => !_options.HasBatchInterval
+        && backend.Pending is { MemorySize: < SmallBatchBytes, HasMetadata: false }
+        && !local.Disk.IsLow && backend.QuotaSize < _quota - BatchBytes;
+
+    /// <summary>
+    /// How many batches' worth of uncommitted changes make the applier wait for the disk. The number is lower on a nearly full
+    /// disk, because the reserved space must be able to hold them.
+    /// </summary>
+    private int ManyBatches => local.Disk.IsLow ? 4 : 10;
+
+    /// <summary>
+    /// Queues an action that receives the applied state once the database is committed at that state. Only the applier's thread
+    /// may call it; other threads use <see cref="Applier.Capture"/>.
+    /// </summary>
+    public void Capture(Action<CapturedState> use) => _captures.Add(use);
+
+    public void FreezeIfDue()
+    {
+        if (backend.PendingOperations != _changes.Count)
+        {
+            _changes = (backend.PendingOperations, _time.GetTimestamp());
+        }
+
+        bool isDue = IsFull || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
+        if (isDue && !TryFreeze([]) && (HasBatches(ManyBatches) || Exceeds(1.0 / 2)))
+        {
+            // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
+            backend.CommitFrozen();
+        }
+
+        long before = _state.BatchRoom;
+        if (PublishBatchRoom() > before)
+        {
+            local.Inbox.Wake();
+        }
+    }
+
+    /// <summary>
+    /// Publishes and returns how many bytes the member loop may still propose for callers that write much. It reaches 0 before
+    /// the applier itself has to wait for the disk, which would delay all callers.
+    /// </summary>
+    public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
+        ? 0
+        : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
+
+    /// <summary>Begins a commit for the actions that wait for the committed state, if there are any.</summary>
+    public void TryCapture()
+    {
+        if (_captures.Count == 0 || !committer.IsIdle)
+        {
+            // The committer wakes the applier when it is done.
+            return;
+        }
+
+        if (backend.PendingOperations == 0)
+        {
+            // Without changes there is no batch to commit: start one that contains only the index.
+            backend.Put(Buckets.Meta, MetaKeys.ConsistentIndex, MetaKeys.Encode(backend.ConsistentIndex));
+        }
+
+        Action<CapturedState>[] uses = [.. _captures];
+        CapturedState captured = describe();
+        Require(!_options.ChecksAllInvariants || backend.ConsistentIndex >= captured.Index,
+            $"a snapshot at index {captured.Index} would have a database at index {backend.ConsistentIndex}");
+        if (TryFreeze([.. uses.Select(use => (Action)(() => use(captured)))]))
+        {
+            _captures.Clear();
+        }
+    }
+
+    private TimeSpan TimeLeft()
+    {
+        TimeSpan age = _time.GetElapsedTime(_lastFreeze);
+        if (!MayWaitLonger)
+        {
+            return _options.BackendBatchInterval - age;
+        }
+
+        TimeSpan untilPause = s_pause - _time.GetElapsedTime(_changes.Since);
+        return untilPause < s_smallBatchInterval - age ? untilPause : s_smallBatchInterval - age;
+    }
+
+    /// <summary>Whether the uncommitted changes would fill this many batches.</summary>
+    private bool HasBatches(long count) =>
+        backend.PendingOperations >= count * _options.BackendBatchLimit || backend.PendingBytes >= count * BatchBytes;
+
+    /// <summary>
+    /// Whether the current batch takes more than a share of the memory that is planned for batches. That memory also has to hold
+    /// the previous batch while it is being committed.
+    /// </summary>
+    private bool Exceeds(double share) => backend.Pending.CommitSize is > SmallBatchBytes and long size
+        && size > share * _options.Heap.LimitOf(HeapPart.Batches);
+
+    private bool TryFreeze(Action[] afterwards)
+    {
+        if (!committer.IsIdle || !backend.Freeze())
+        {
+            return false;
+        }
+
+        _lastFreeze = _time.GetTimestamp();
+        _changes = (0, _lastFreeze);
+        committer.Begin(afterwards);
+        _options.Heap.FitClients();
+        return true;
+    }
+}

@@ -1,0 +1,36 @@
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Thrown by a step of joining that cannot be taken yet. The <see cref="JoinRetryLoop"/> logs the reason, pauses, and tries
+/// again.
+/// </summary>
+/// <param name="message">What the member waits for, as a constant line of the log.</param>
+/// <param name="cause">The details of what was observed, such as addresses and errors.</param>
+/// <param name="remedy">What an operator can do if it lasts.</param>
+/// <param name="mayLackQuorum">
+/// Whether the logged remedy also says what to do about a lost quorum. <see cref="Explanation"/> omits that part, because the
+/// status output, which shows it, judges the quorum itself.
+/// </param>
+internal sealed class JoinWaitException(string message, string cause, string? remedy = null, bool mayLackQuorum = false)
+    : Exception(message)
+{
+    /// <summary>Whether waiting alone cannot help.</summary>
+    public bool NeedsOperator { get; private init; }
+
+    /// <summary>Whether the member is a spare, for which waiting is the normal state.</summary>
+    public bool IsSpare { get; private init; }
+
+    public string Cause => cause;
+
+    public string? Remedy => !mayLackQuorum ? remedy : $"{remedy}, or start the missing members. If most members are gone for "
+        + "good, stop the others, and run `etcdutl recover DATA_DIR...` with their data directories";
+
+    /// <summary>The cause and the remedy, for a finding.</summary>
+    public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";
+
+    public static JoinWaitException AsSpare(string cause) => new("waiting as a spare", cause) { IsSpare = true };
+
+    /// <param name="reason">Why waiting alone cannot help, as the end of a constant line of the log.</param>
+    public static JoinWaitException ForOperator(string reason, string cause, string? remedy) =>
+        new($"waiting for an operator, because {reason}", cause, remedy) { NeedsOperator = true };
+}

@@ -1,0 +1,163 @@
+using Quorate.Protocol;
+using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Member = Quorate.Server.Replication.Member;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>
+/// Keeps a member from running beside another cluster that competes for the same clients. It asks the hosts at the URLs of
+/// --join, lets <see cref="RivalClusterRules"/> judge each response, and refuses the start or ends the member accordingly.
+/// </summary>
+internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions options, IJoinNetwork network,
+    IPeerTransport transport)
+{
+    /// <summary>A cold start waits this long for a host that is down, or not yet started.</summary>
+    private static readonly TimeSpan s_briefTimeout = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>
+    /// The timeout for the first check whether another voter of this cluster is serving. It is short, because every restart makes
+    /// this check. Before a start is refused, the check is repeated with the normal timeout.
+    /// </summary>
+    private static readonly TimeSpan s_firstTimeout = TimeSpan.FromMilliseconds(300);
+
+    private readonly MarkerFile _rival = options.Record.Rival;
+
+    /// <summary>Whether no voter was serving when this member started, so that it might revive an abandoned cluster.</summary>
+    public bool IsColdStart { get; private set; }
+
+    /// <summary>Throws if the member must not start. Returns the hosts behind --join, if it had to ask them.</summary>
+    public async Task<HostState[]> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage, CancellationToken cancellation)
+    {
+        HostState own = Describe(view, lineage);
+        IsColdStart = own.IsAlone || !await IsVoterServingAsync(id, own, s_firstTimeout, cancellation).ConfigureAwait(false);
+        return IsColdStart || _rival.Exists ? await CheckAsync(id, own, cancellation).ConfigureAwait(false) : [];
+    }
+
+    /// <summary>
+    /// After a cold start, checks the other hosts again, and then either lets the member serve clients or ends it. This member's
+    /// peer port already responds when it makes the check. So if two competing clusters start at the same time, the one that
+    /// checks later finds the other. One more check follows after serving has begun. It finds a cluster whose peer port was
+    /// guessed wrongly or answered too slowly.
+    /// </summary>
+    public async Task AdmitAsync(Member member)
+    {
+        try
+        {
+            await member.Published.WaitAsync(member.Ending).ConfigureAwait(false);
+            HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = true };
+            await CheckAsync(member.Id, own, member.Ending).ConfigureAwait(false);
+            member.BeginServing();
+            EndpointResult<HostState>[] seen = await LookAsync(own, s_timeout, member.Ending).ConfigureAwait(false);
+            Enforce(member, seen.Where(each => each.Answer is { IsStarting: false }), IsColdStart);
+        }
+        catch (BootstrapException refusal)
+        {
+            member.Fail("--join leads to another cluster", refusal);
+        }
+    }
+
+    /// <summary>Ends a running member if the responses of other hosts require it.</summary>
+    public void Enforce(Member member, IEnumerable<EndpointResult<HostState>> seen, bool isColdStart = false)
+    {
+        HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = member.LeaderId != 0 };
+        (RivalDecision decision, EndpointResult<HostState> cause) = Decide(own, seen, isColdStart);
+        if (decision == RivalDecision.Retire)
+        {
+            member.Retire(cause.Answer!.Members);
+        }
+        else if (decision != RivalDecision.Run)
+        {
+            member.Fail("--join leads to another cluster", Refuse(own, decision, cause));
+        }
+    }
+
+    private static (RivalDecision, EndpointResult<HostState>) Decide(HostState own, IEnumerable<EndpointResult<HostState>> seen,
+        bool isColdStart) =>
+        seen.Where(each => each.Answer is not null)
+            .Select(each => (RivalClusterRules.Decide(own, each.Answer!, isColdStart), each))
+            .OrderByDescending(each => each.Item1).FirstOrDefault();
+
+    private HostState Describe(ClusterView view, Lineage? lineage) => new(view.ClusterId, lineage, view.Sorted, options.PeerUrls)
+    {
+        Removed = view.LowestRemoved,
+        ClientUrls = options.ClientUrls,
+        JoinChecksum = options.JoinChecksum,
+    };
+
+    private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)
+    {
+        EndpointResult<HostState>[] seen =
+            await LookAsync(own, own.IsFreshRestore ? s_timeout : s_briefTimeout, cancellation).ConfigureAwait(false);
+        BootstrapException? silent = await FindSilentRivalAsync(own, seen, cancellation).ConfigureAwait(false);
+        if (IsColdStart && (silent is not null || Decide(own, seen, IsColdStart) is ( >= RivalDecision.Refuse, _)))
+        {
+            IsColdStart = !await IsVoterServingAsync(id, own, timeout: null, cancellation).ConfigureAwait(false);
+        }
+
+        if (Decide(own, seen, IsColdStart) is ( >= RivalDecision.Refuse and var decision, var cause))
+        {
+            throw Refuse(own, decision, cause);
+        }
+
+        if (IsColdStart && silent is not null)
+        {
+            throw silent;
+        }
+
+        _rival.Delete();
+        return [.. seen.Select(each => each.Answer).OfType<HostState>()];
+    }
+
+    private async Task<bool> IsVoterServingAsync(ulong id, HostState own, TimeSpan? timeout, CancellationToken cancellation) =>
+        await transport.AskAsync(
+            [.. own.Members.Where(each => !each.IsLearner && each.Id != id).SelectMany(each => each.PeerUrls)], cancellation,
+            timeout, told => told.IsOf(own.ClusterId, own.Lineage) && HostState.Of(told, []).Serves)
+            .ConfigureAwait(false) is not null;
+
+    private BootstrapException Refuse(HostState own, RivalDecision decision, EndpointResult<HostState> rival)
+    {
+        if (decision == RivalDecision.GiveWay && !own.IsAlone)
+        {
+            new MemberLog(options.Log).TryStore(Fences.NotStored,
+                () => _rival.Write(rival.Endpoint.Url, rival.Endpoint.Address ?? "", $"{rival.Answer}"));
+        }
+
+        return StartErrors.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
+    }
+
+    /// <summary>
+    /// If this member has once stopped in favour of another cluster, returns an error while the host of that cluster is silent;
+    /// otherwise null. That host may only be rebooting, and starting now would revive the replaced cluster. Any answer ends the
+    /// wait, whether the host has data or is empty.
+    /// </summary>
+    private async Task<BootstrapException?> FindSilentRivalAsync(HostState own, EndpointResult<HostState>[] seen,
+        CancellationToken cancellation)
+    {
+        if (own.IsAlone || _rival.Read() is not [string url, string address, string rival, ..] || !settings.Urls.Contains(url))
+        {
+            return null;
+        }
+
+        // Find the recorded host by its URL and address, or else by its URL alone if that names a single host, whose address may
+        // have changed. If DNS no longer lists the host, as may happen while it is down, use the recorded address.
+        EndpointResult<HostState>? host = Array.Find(seen, each => each.Endpoint.Url == url && each.Endpoint.Address == address)
+            ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
+        JoinEndpoint endpoint = host?.Endpoint ?? new JoinEndpoint(url, address);
+        bool responds = host?.Answer is { ClusterId: not 0 } || await EndpointResult<WaitingMember>
+            .OfAsync(endpoint, at => network.DescribeAsync(at, cancellation)).ConfigureAwait(false) is { Answer: not null };
+        return responds ? null : StartErrors.TwoClusters(options, $"{own}", $"{endpoint}",
+            $"{rival} when it last responded; if that cluster is gone for good, delete {_rival.Path}");
+    }
+
+    private Task<EndpointResult<HostState>[]> LookAsync(HostState own, TimeSpan timeout, CancellationToken cancellation) =>
+        EndpointResult<HostState>.OfAllAsync(network, settings.Urls.Except(options.ClientUrls),
+            endpoint => new HostProbe(settings, own, network, transport).AskAsync(endpoint, timeout, cancellation), cancellation,
+            endpoint => !endpoint.IsAmong(options.ClientUrls));
+}

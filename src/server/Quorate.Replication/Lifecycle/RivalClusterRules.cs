@@ -1,0 +1,78 @@
+namespace Quorate.Replication.Lifecycle;
+
+/// <summary>
+/// Decides whether a member with data may run beside what responds on another host. It is a pure function, so a test can explore
+/// every order of events. docs/internals/lifecycle.md has the rules as a table.
+/// </summary>
+internal static class RivalClusterRules
+{
+    /// <param name="isColdStart">
+    /// Whether the member is starting while no other voter of its cluster is serving, so that its start could revive an abandoned
+    /// cluster.
+    /// </param>
+    public static RivalDecision Decide(HostState own, HostState other, bool isColdStart) => new ClusterRelation(own, other) switch
+    {
+        // A member that follows a leader learns of its removal from the log, and needs to believe nobody else.
+        { IsSameCluster: true } => other.HasRemovedAsker && !own.HasLeader ? RivalDecision.Retire : RivalDecision.Run,
+        var kin when !isColdStart => Prevails(kin) ? RivalDecision.GiveWay : RivalDecision.Run,
+        var kin when BlocksStart(kin) => HasTakenOver(kin) ? RivalDecision.GiveWay : RivalDecision.Refuse,
+        _ => RivalDecision.Run,
+    };
+
+    /// <summary>
+    /// Whether the other cluster forbids a cold start of this member. A suspicion is enough here, because this member's cluster
+    /// is not serving, so a refusal interrupts no client.
+    /// </summary>
+    private static bool BlocksStart(ClusterRelation kin)
+    {
+        (HostState own, HostState other) = kin;
+
+        // At the first start after a restore, any other cluster shows that the restore has missed a host, and an operator is
+        // there to see the error. A descendant that does not list this host has replaced this member's cluster.
+        if (own.IsFreshRestore || (kin.IsDescendant && !other.Lists(own)))
+        {
+            return true;
+        }
+
+        // A cluster of one may be left over from a start without --join, so every cluster competes with it.
+        bool competes = own.IsAlone || other.Lists(own)
+            || (other.IsRebuilt ? kin.SharesJoin != false : kin is { IsRelative: true, SharesJoin: true });
+
+        // A competitor with a leader always blocks the start. One without a leader blocks only a cluster of one, and not even
+        // that in two cases: if this cluster is its forced recovery, which its lost quorum made necessary, or if it is still
+        // starting, because it will then check this host before it serves.
+        return competes && (other.HasLeader || (own.IsAlone && !other.IsStarting && !kin.Reversed.IsRecovery));
+    }
+
+    /// <summary>
+    /// Whether the other cluster has replaced this one, so that this member must stay down even while that cluster is
+    /// unreachable. Service managers restart a refused member, which would otherwise revive the old cluster while the new one
+    /// reboots. But if two clusters waited for each other, both would stay down. So only the ancestor waits, and only for a
+    /// descendant that has served clients.
+    /// </summary>
+    private static bool HasTakenOver(ClusterRelation kin) =>
+        kin is { IsDescendant: true, SharesAncestry: not false, IsRehearsal: false, Other.IsStarting: false }
+        && ((kin.SharesJoin ?? kin.SharesHost) || kin is { SharesAncestry: true, SharesHost: true });
+
+    /// <summary>
+    /// Whether this member must stop, although it is serving, in favour of the other cluster. That needs proof that both have the
+    /// same origin and the same clients: an unrelated cluster does not share the ancestry, and a staging copy does not share the
+    /// --join list. Both sides compute and compare the same two ranks, so only one of them stops.
+    /// </summary>
+    private static bool Prevails(ClusterRelation kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
+        && RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
+
+    /// <summary>
+    /// Ranks the other cluster for <see cref="Prevails"/>; the higher rank keeps running. A forced recovery ranks highest,
+    /// because the operator has declared the old members lost. A restore ranks next, but only once other hosts have joined it;
+    /// until then it may be a rehearsal, and rehearsals rank lowest. Between equal ranks, the lineage's run decides. That choice
+    /// is arbitrary, but stopping the wrong cluster can be undone, whereas writes to two clusters cannot be merged.
+    /// </summary>
+    private static (int Rank, ulong? TieBreak) RankOfOther(ClusterRelation kin) => (kin switch
+    {
+        { IsRehearsal: true } => 0,
+        { IsRecovery: true } => 4,
+        { Other.IsAlone: true } => kin.IsDescendant ? 0 : 1,
+        _ => kin.IsDescendant ? 3 : 2,
+    }, kin.Other.Lineage?.Run);
+}

@@ -1,0 +1,24 @@
+namespace Quorate.Replication.Lifecycle;
+
+/// <summary>
+/// What a member must do because of what runs on one other host. If several hosts lead to different rulings, the one that comes
+/// last in this enumeration applies.
+/// </summary>
+internal enum RivalDecision
+{
+    Run,
+
+    /// <summary>The member's cluster has removed it. The member exits with status 0 once nobody needs its vote.</summary>
+    Retire,
+
+    /// <summary>
+    /// Another cluster competes with the member's cluster. The member exits with status 1, and decides anew at its next start.
+    /// </summary>
+    Refuse,
+
+    /// <summary>
+    /// Another cluster has replaced the member's cluster. The member exits with status 1, and records the other host, so that it
+    /// does not revive its cluster while that host is unreachable.
+    /// </summary>
+    GiveWay,
+}

@@ -1,0 +1,46 @@
+using Quorate.Storage.Files;
+
+namespace Quorate.Replication.Membership;
+
+/// <summary>
+/// The small files that Quorate keeps in a data directory beside the log and the database. etcd ignores them. Each fact stays in
+/// the file in which earlier releases read and write it, so that it survives a rollback to such a release.
+/// docs/reference/data-directory.md describes them all.
+/// </summary>
+internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
+{
+    public string Directory { get; } = $"{dataDirectory}/member";
+
+    public LineageFile Lineage => new(files, Directory);
+
+    public MarkerFile Divergence => new(files, Directory, "diverged");
+
+    /// <summary>
+    /// Exists if this member has stopped in favour of another cluster. It holds the URL and the address of that cluster's host,
+    /// and a description of the cluster.
+    /// </summary>
+    public MarkerFile Rival => new(files, Directory, "other-cluster");
+
+    /// <summary>The cluster version at the first start, and a random mark that tells this directory from earlier ones.</summary>
+    public MarkerFile Joined => new(files, Directory, "joined-version");
+
+    public MarkerFile Address => new(files, Directory, "joined-address");
+
+    public MarkerFile Names => new(files, Directory, "joined-names");
+
+    public MarkerFile Claim => new(files, Directory, "joining");
+
+    public MarkerFile Spare => new(files, Directory, "spare");
+
+    public MarkerFile FormerVoters => new(files, Directory, "former-voters");
+
+    public MarkerFile LastStart => new(files, Directory, "last-start");
+
+    public MarkerFile HadSecret => new(files, Directory, "had-cluster-secret");
+
+    /// <summary>
+    /// Exists if the member has ignored keys of the v2 API while it was serving. Its next start is then not refused because of v2
+    /// data, since that data is lost already.
+    /// </summary>
+    public MarkerFile V2Loss => new(files, Directory, "v2-ignored");
+}

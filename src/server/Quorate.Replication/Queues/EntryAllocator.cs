@@ -1,0 +1,39 @@
+namespace Quorate.Replication.Queues;
+
+/// <summary>
+/// Allocates memory for the data of proposals. The log keeps thousands of entries in memory for a while. As parts of large arrays
+/// they are only a few objects for the garbage collector, which otherwise spent a third of the time of puts on moving them. Each
+/// thread fills a chunk of its own, so no locking is needed.
+/// </summary>
+internal static class EntryAllocator
+{
+    /// <summary>Small enough to stay out of the large object heap, which only a full collection frees.</summary>
+    private const int ChunkSize = 64 * 1024;
+
+    /// <summary>Larger data gets an array of its own.</summary>
+    private const int MaxPiece = ChunkSize / 8;
+
+    [ThreadStatic]
+    private static byte[]? t_chunk;
+
+    [ThreadStatic]
+    private static int t_used;
+
+    /// <summary>Returns memory with undefined content: the caller has to overwrite all of it.</summary>
+    public static Memory<byte> Allocate(int size)
+    {
+        if (size > MaxPiece)
+        {
+            return GC.AllocateUninitializedArray<byte>(size);
+        }
+
+        if (t_chunk is null || t_used + size > ChunkSize)
+        {
+            t_chunk = GC.AllocateUninitializedArray<byte>(ChunkSize);
+            t_used = 0;
+        }
+
+        t_used += size;
+        return t_chunk.AsMemory(t_used - size, size);
+    }
+}

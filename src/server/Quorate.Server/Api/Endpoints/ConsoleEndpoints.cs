@@ -1,0 +1,113 @@
+using System.Text;
+using Microsoft.AspNetCore.Http;
+using Quorate.Auth;
+using Quorate.Http.Rpc;
+using Quorate.Http.Tls;
+using Quorate.Replication.Requests;
+using Quorate.Server.Api.Calls;
+using Quorate.Server.Browser;
+using Quorate.Server.Recording;
+using Quorate.WebConsole;
+
+namespace Quorate.Server.Api.Endpoints;
+
+/// <summary>
+/// Serves the web console, and three JSON routes under /quorate/: the member's recent load, the times at which it reached its
+/// revisions, and its assessment of the cluster's health (the verdict).
+/// </summary>
+internal sealed class ConsoleEndpoints
+{
+    private readonly ServiceContext _services;
+    private readonly ConsolePages _pages;
+    private readonly ConsoleBackend _backend;
+    private readonly MemberTimeline _timeline;
+
+    private ConsoleEndpoints(ServiceContext services, GrpcDispatcher dispatcher)
+    {
+        _services = services;
+        _pages = new ConsolePages(services.Options.Console,
+            () => services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
+        _backend = new ConsoleBackend(services, dispatcher);
+        _timeline = new MemberTimeline(services.Member);
+    }
+
+    /// <summary>Creates the routes; returns null if the server was started with --console=false.</summary>
+    public static ConsoleEndpoints? Create(ServiceContext services, GrpcDispatcher dispatcher) =>
+        services.Options.Console == ConsoleMode.Off ? null : new ConsoleEndpoints(services, dispatcher);
+
+    /// <summary>
+    /// Handles a request for the console, or for /quorate/load, /quorate/revisions or /quorate/verdict. Returns false for any
+    /// other path.
+    /// </summary>
+    public async Task<bool> TryHandleAsync(HttpContext context, string path)
+    {
+        if (path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal))
+        {
+            await _backend.HandleAsync(context, path, await CallerAsync(context).ConfigureAwait(false)).ConfigureAwait(false);
+            return true;
+        }
+
+        if (path is not ("/quorate/revisions" or "/quorate/load" or "/quorate/verdict"))
+        {
+            return await _pages.TryHandleAsync(context, path).ConfigureAwait(false);
+        }
+
+        if (!HttpMethods.IsGet(context.Request.Method))
+        {
+            context.Response.Headers.Allow = "GET";
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status405MethodNotAllowed, "Method Not Allowed\n")
+                .ConfigureAwait(false);
+            return true;
+        }
+
+        AuthInfo? caller = await CallerAsync(context).ConfigureAwait(false);
+        if (_services.Member.Auth.IsEnabled && caller is null && !(path != "/quorate/verdict" && IsCertified(context)))
+        {
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status401Unauthorized, "a user's token is needed\n")
+                .ConfigureAwait(false);
+            return true;
+        }
+
+        context.Response.ContentType = "application/json";
+        context.Response.Headers.CacheControl = "no-store";
+        ReadOnlyMemory<byte> json = path switch
+        {
+            "/quorate/load" => _timeline.LoadJson(caller, HotPrefixes()),
+            "/quorate/verdict" => Encoding.UTF8.GetBytes(VerdictJson.Of(_services.Member.Verdict).ToJsonString()),
+            _ => _timeline.RevisionsJson(),
+        };
+        await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
+        return true;
+    }
+
+    private IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> HotPrefixes() =>
+        _services.Calls.Load.Report(LoadMeter.MaxWindow).OwnLoadOfPrefixes()
+            .Select(row => (row.Path, row.Sum.Calls - row.Sum.Writes, row.Sum.Writes, row.Sum.Bytes));
+
+    /// <summary>
+    /// Whether the request's client certificate identifies a user, which can then replace a token. "etcdutl undo --time" and
+    /// "etcdctl console" may authenticate in this way.
+    /// </summary>
+    private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
+        && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
+        && _services.AcceptsCertified(user);
+
+    /// <summary>
+    /// Returns the user whose token is in the Authorization header; null if there is no valid token, or authentication is off.
+    /// </summary>
+    private async Task<AuthInfo?> CallerAsync(HttpContext context)
+    {
+        try
+        {
+            string token = CallMetadata.WithoutScheme(context.Request.Headers.Authorization.ToString());
+            await _services.Member.CatchUpWithLoginAsync(token, context.RequestAborted).ConfigureAwait(false);
+            AuthInfo? caller = _services.Member.Auth.IsEnabled ? _services.Member.Auth.Resolve(token) : null;
+            _services.Member.Auth.CheckUser(caller);
+            return caller;
+        }
+        catch (Exception refusal) when (refusal is EtcdException or AuthException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,93 @@
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Quorate.Http.Tls;
+using Quorate.Server.Logging;
+
+namespace Quorate.Server.Api.Endpoints;
+
+/// <summary>
+/// Checks a client's HTTP request, other than gRPC, before it is handled: its Host header, its client certificate, and its origin
+/// (CORS). The first check that fails decides the response (spec 03 §8.6).
+/// </summary>
+internal static class HttpAccessCheck
+{
+    /// <summary>
+    /// Returns true if the request may be handled, and false if it was refused or is a CORS preflight, which needs nothing more.
+    /// It also rewrites the old path prefix /v3beta/ to /v3/.
+    /// </summary>
+    public static async ValueTask<bool> PassAsync(HttpContext context, ServiceContext services)
+    {
+        string path = context.Request.Path.Value ?? "/";
+        if (path.StartsWith("/v3beta/", StringComparison.Ordinal))
+        {
+            path = "/v3/" + path["/v3beta/".Length..];
+            context.Request.Path = path;
+        }
+
+        bool isTls = context.Features.Get<ITlsConnectionFeature>() is not null;
+        string host = context.Request.Host.Host.Trim('[', ']');
+        if (!isTls && !services.Options.HostWhitelist.Contains("*") && !services.Options.HostWhitelist.Contains(host))
+        {
+            services.Log(LogLevel.Warn, "rejecting HTTP request to prevent DNS rebinding attacks",
+                ("host", context.Request.Host.Value));
+            await MisdirectedAsync(context, host);
+            return false;
+        }
+
+        // The JSON gateway ignores the user name in a client certificate, and as in etcd such requests are refused to make that
+        // clear. Requests of the console are exempt, because it asks for a login anyway.
+        string origin = BrowserOrigin.Of(context.Request);
+        bool isOfMember = origin.Length > 0
+            && BrowserOrigin.IsListed(origin, [.. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
+        bool isConsole = isOfMember || (origin.Length > 0 && BrowserOrigin.IsOwn(origin, context.Request));
+        if (isTls && services.Options.ClientCertAuth && services.Options.EnableGateway && services.Member.Auth.IsEnabled
+            && !isConsole && path.StartsWith("/v3/", StringComparison.Ordinal)
+            && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate).Length > 0)
+        {
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status400BadRequest,
+                "CommonName of client sending a request against gateway will be ignored and not used as expected\n");
+            return false;
+        }
+
+        IReadOnlyList<string> origins = services.Options.CorsOrigins;
+
+        // A browser presents its client certificate for pages of every origin, so the wildcard must not cover such requests.
+        bool isOpen = (origins.Count == 0 || origins.Contains("*"))
+            && (origin.Length == 0 || context.Connection.ClientCertificate is null);
+
+        // The members' own URLs are allowed too, because the console of one member may call the others.
+        bool isListed = isOfMember || (!isOpen && origin.Length > 0 && BrowserOrigin.IsListed(origin, origins));
+        if (!isOpen && origin.Length > 0 && !isListed && !isConsole && context.Request.Method != "OPTIONS")
+        {
+            // Refuse every kind of request: browsers send a simple POST or open a WebSocket without a CORS preflight.
+            services.Log(LogLevel.Warn, "rejecting a browser's request from another origin", ("origin", origin), ("path", path));
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden,
+                $"requests of pages from {origin} are not allowed here; --cors lists the origins that are\n");
+            return false;
+        }
+
+        if (isOpen || isListed)
+        {
+            context.Response.Headers.AccessControlAllowMethods = "POST, GET, OPTIONS, PUT, DELETE";
+            context.Response.Headers.AccessControlAllowOrigin = isOpen ? "*" : origin;
+            context.Response.Headers.AccessControlAllowHeaders = "accept, content-type, authorization";
+        }
+
+        return context.Request.Method != "OPTIONS";
+    }
+
+    private static Task MisdirectedAsync(HttpContext context, string host) =>
+        HttpEndpoints.TextAsync(context, StatusCodes.Status421MisdirectedRequest, $"""
+
+        etcd received your request, but the Host header was unrecognized.
+
+        To fix this, choose one of the following options:
+        - Enable TLS, then any HTTPS request will be allowed.
+        - Add the hostname you want to use to the whitelist in settings.
+          - e.g. etcd --host-whitelist "{host}"
+
+        This requirement has been added to help prevent "DNS Rebinding" attacks (CVE-2018-5702).
+
+
+        """);
+}

@@ -1,0 +1,97 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Fairness;
+using Quorate.Http.Callers;
+using Quorate.Mvcc;
+using Quorate.Mvcc.Watching;
+using Quorate.Protocol;
+using Quorate.Protocol.Observing;
+using Quorate.Server.Recording;
+
+namespace Quorate.Server.Api.Services;
+
+/// <summary>
+/// The gRPC service that reports this member's recent calls, its load, the connections, watchers and leases that each caller has,
+/// and the queues of locks.
+/// </summary>
+internal sealed class CallReportService(ServiceContext services) : Protocol.Observing.Calls.CallsBase
+{
+    private const int DefaultSeconds = 60;
+
+    public override async Task<CallListResponse> CallList(CallListRequest request, ServerCallContext context)
+    {
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
+        await services.AccountOf(context).StartJob().TurnAsync();
+
+        // Read the key before the records. In the other order, the key could have a newer revision than the records, and the call
+        // that wrote it would be missing.
+        using Mvcc.RangeResult? read = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
+            ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }) : null;
+        RangeResponse? current = read?.ToResponse();
+        CallListResponse response = services.Calls.Recent.List(request, reader, services.Member.Id);
+        response.Header = current is null ? services.Header() : services.Fill(current.Header);
+        if (current is not null)
+        {
+            response.ModRevision = current.Kvs is [var pair] ? pair.ModRevision : 0;
+        }
+
+        return response;
+    }
+
+    public override async Task<CallLoadResponse> CallLoad(CallLoadRequest request, ServerCallContext context)
+    {
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
+        Job job = services.AccountOf(context).StartJob();
+        await job.TurnAsync();
+        double seconds = request.Seconds > 0 ? Math.Min(request.Seconds, LoadMeter.MaxWindow.TotalSeconds) : DefaultSeconds;
+        CallLoadResponse response = services.Calls.Load.Report(TimeSpan.FromSeconds(seconds)).ToMessage(reader);
+        var census = new HeldResourceCounter(reader);
+        await job.TurnAsync();
+        census.Add(services.AccountFinder.Open, asking: context);
+        census.Add(services.Member.Leases);
+        foreach ((WatchStream stream, Caller caller) in services.Calls.Load.Streams)
+        {
+            await job.TurnAsync();
+            census.Add(stream, caller);
+        }
+
+        response.Held = census.ToMessage();
+        response.Header = services.Header();
+        return response;
+    }
+
+    public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
+    {
+        string? reader = await ReaderAsync(context).ConfigureAwait(false);
+        if (context is ClientCall call)
+        {
+            long bytes = LockScan.MaxResponseBytes + ((long)LockScan.BytesPerKey * services.Member.Leases.LeasedKeyCount);
+            await call.AdmitAsync(bytes).ConfigureAwait(false);
+            call.Memory.Charge(bytes);
+        }
+
+        Job job = services.AccountOf(context).StartJob();
+        await job.TurnAsync();
+        var scan = new LockScan(services.Member, (key, end) => MayRead(reader, key, end), job, context.CancellationToken);
+        LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
+        response.Header = services.Header();
+        return response;
+    }
+
+    private bool MayRead(string? reader, ByteString key, ByteString end) =>
+        reader is null || services.Member.Auth.MayRead(reader, new KeyRange(key.ToByteArray(), end.ToByteArray()));
+
+    /// <summary>Returns the name of a caller who may see only its own calls; null if it may see all.</summary>
+    private async Task<string?> ReaderAsync(ServerCallContext context)
+    {
+        AuthStore auth = services.Member.Auth;
+        if (!auth.IsEnabled)
+        {
+            return null;
+        }
+
+        AuthInfo caller = await services.CallerAsync(context).ConfigureAwait(false) ?? throw EtcdErrors.UserNameEmpty;
+        return auth.View.HasRootRole(caller.Username) ? null : caller.Username;
+    }
+}

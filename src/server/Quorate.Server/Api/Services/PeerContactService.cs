@@ -1,0 +1,53 @@
+using Grpc.Core;
+using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
+using Quorate.Server.Hosting;
+
+namespace Quorate.Server.Api.Services;
+
+/// <summary>
+/// The gRPC service that tells clients which peers this member hears from, because a client alone cannot tell a dead member from
+/// a firewall. It also receives the offers of spares, and requests to drain a host.
+/// </summary>
+internal sealed class PeerContactService(ServiceContext services) : Contacts.ContactsBase
+{
+    private const int MaxSpareBytes = 4096;
+
+    public override Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
+    {
+        ContactListResponse response = services.Member.Report;
+        response.Header = services.Header(0);
+        response.QuorateVersion = QuorateBuild.Current.Version;
+        response.QuorateCommit = QuorateBuild.Current.Commit ?? "";
+        IReadOnlyList<MemberObservation> members = services.Member.Verdict.Members;
+        foreach (Contact contact in response.Contacts)
+        {
+            members.FirstOrDefault(member => member.Id == contact.MemberId)?.AddTo(contact);
+        }
+
+        return Task.FromResult(response);
+    }
+
+    public override async Task<SpareOfferResponse> SpareOffer(SpareOfferRequest request, ServerCallContext context)
+    {
+        if (request.Spare is not { PeerUrls.Count: > 0, ReplaceDeadAfterMs: <= int.MaxValue * 1000L } spare
+            || spare.CalculateSize() > MaxSpareBytes || spare.PeerUrls.Any(url => EtcdUrl.GetValidationError(url) is not null))
+        {
+            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the description of the spare is invalid");
+        }
+
+        return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
+            : await services.Member.OfferSpareAsync(request).ConfigureAwait(false);
+    }
+
+    public override async Task<DrainResponse> Drain(DrainRequest request, ServerCallContext context)
+    {
+        if (request.Name.Length is 0 or > MaxSpareBytes)
+        {
+            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of the host is invalid");
+        }
+
+        return request.ClusterId != services.Member.ClusterId ? throw EtcdErrors.ClusterIdMismatch
+            : await services.Member.DrainAsync(request).ConfigureAwait(false);
+    }
+}

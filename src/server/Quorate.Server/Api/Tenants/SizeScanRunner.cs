@@ -1,0 +1,46 @@
+using Quorate.Fairness;
+using Quorate.Mvcc;
+using Quorate.Server.Logging;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Tenants;
+
+/// <summary>
+/// Runs the scans that measure the size of prefixes, in turns of the fair scheduler. All scans together get the processor share
+/// of one caller.
+/// </summary>
+internal sealed class SizeScanRunner(IMember member)
+{
+    private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(1);
+
+    private readonly WaitingJobs _jobs = new();
+
+    /// <summary>Returns false if the database could not be read.</summary>
+    public async Task<bool> RunAsync(HistorySizeScan scan)
+    {
+        var job = new Job(FairScheduler.Shared, _jobs);
+        try
+        {
+            do
+            {
+                await job.TurnAsync();
+            }
+            while (scan.Step());
+
+            return true;
+        }
+        catch (Exception error)
+        {
+            if (error is not EtcdException { Kind: EtcdErrorKind.ServerStopped })
+            {
+                member.Options.Log?.Invoke(LogLevel.Warn, "failed to measure a prefix for its limit", [("error", error.Message)]);
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Waits for a scan, but not so long that the scan of a large prefix would make writes time out.</summary>
+    public async Task WaitBrieflyAsync(Task scan) =>
+        await scan.WaitAsync(s_longestWait, member.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+}

@@ -1,0 +1,80 @@
+using Quorate.Http.Tls;
+using Quorate.Protocol.Verdicts;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Logging;
+using Quorate.Server.Replication;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Server.Hosting.Certificates;
+
+/// <summary>
+/// Checks a member's cluster secret on behalf of its rotation. It closes connections whose CA has been retired, and reports the
+/// callers that still use a previous CA or an expiring certificate.
+/// </summary>
+internal sealed class ClusterSecretMonitor(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file,
+    TlsCallerRegistry peers, TlsCallerRegistry clients, EtcdLog log)
+{
+    /// <summary>
+    /// The most callers that a report names. The limit is low because a member's report has to fit into an HTTP header.
+    /// </summary>
+    private const int MaxCallers = 4;
+
+    private ClusterSecret? _last;
+    private bool _wasReady;
+
+    public IReadOnlyList<Concern> Check(DateTimeOffset now)
+    {
+        ClusterSecret secret = file.Read();
+        if (secret != _last)
+        {
+            _last = secret;
+            log.Info("loaded the cluster secret", ("path", flags.File.Value), ("generation", secret.Generation),
+                ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious));
+        }
+
+        foreach (TlsCallerRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
+            .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => each.IsListed))
+        {
+            log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
+        }
+
+        string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
+        IEnumerable<TlsCallerRegistry.Caller> previous = peers.List().Concat(clients.List())
+            .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
+        member.Findings.Secret = new SecretReport
+        {
+            Generation = secret.Generation,
+            Fingerprint = secret.Fingerprint,
+            TrustsPrevious = secret.TrustsPrevious,
+            PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(MaxCallers) },
+        };
+        return
+        [
+            .. FindGaps(),
+            .. peers.ListExpiring().Concat(clients.ListExpiring()).Where(each => current.Contains(each.Issuer))
+                .OrderBy(each => each.Expiry.End).ThenBy(each => each.Owner, StringComparer.Ordinal)
+                .DistinctBy(each => each.Owner).Take(MaxCallers)
+                .Select(each => new Concern(ConcernKind.CertificateExpiring, 0, $"The certificate with which {each.Owner} "
+                    + $"connects {each.Expiry.Describe(now)}. Renew it with `etcdctl cluster issue`, and restart that program")),
+        ];
+    }
+
+    private IEnumerable<Concern> FindGaps()
+    {
+        // Use the readiness from the previous check. A new cluster enables authentication just after it has become ready, and
+        // should not be reported as unprotected in that moment.
+        bool isServing = _wasReady;
+        _wasReady = member.IsReady;
+        if (flags.AllowsHttp.Value)
+        {
+            yield return new Concern(ConcernKind.Unprotected, member.Id, $"{member.Options.Name} has --{flags.AllowsHttp.Name}. "
+                + "Once all members have the secret and all clients use TLS, restart it without that flag, and with https URLs");
+        }
+        else if (isServing && !member.Auth.IsEnabled)
+        {
+            yield return new Concern(ConcernKind.Unprotected, 0, "Authentication is disabled, so every certificate gives full "
+                + "access. Add users for your clients, and run `etcdctl user add root --no-password` and `etcdctl auth enable`");
+        }
+    }
+}

@@ -1,0 +1,135 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Quorate.Storage.Files;
+
+namespace Quorate.Storage.Bolt;
+
+/// <summary>
+/// Reads pages from the file and detects damaged ones. Every page is compared with its checksum here before it is used through
+/// the memory mapping, and again after each <see cref="BoltDatabase.Recheck"/>. Reason: if a sector is unreadable or the file was
+/// truncated, reading the file returns an error that names the place, but touching the mapping raises SIGBUS, which ends the
+/// process. Managed code cannot handle that signal, because it may have interrupted other managed code.
+/// </summary>
+internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums checksums, BoltOptions options)
+{
+    /// <summary>The number of bytes per read in a check of the whole file. They fit into the processor's cache.</summary>
+    private const int BytesPerRead = 256 * 1024;
+
+    /// <summary>Reports a damaged page to <see cref="BoltOptions.FoundDamage"/>, and returns the error to throw.</summary>
+    public BoltException Damaged(ulong page, string what, Exception? cause = null)
+    {
+        var error = new BoltException($"{file.Path}: page {page} at offset {page * (ulong)pageSize}: {what}", cause);
+        options.FoundDamage?.Invoke(error);
+        return error;
+    }
+
+    /// <summary>Reads a page from the file and compares it with its checksum.</summary>
+    /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
+    public void CheckPage(ulong id, ulong highWater) => ArrayPool<byte>.Shared.Return(ReadNode(id, highWater).Array!);
+
+    /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to the shared pool.</summary>
+    /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
+    public ArraySegment<byte> ReadNode(ulong id, ulong highWater)
+    {
+        byte[] node = ArrayPool<byte>.Shared.Rent(pageSize);
+        ReadPages(id, node.AsSpan(0, pageSize));
+        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(node.AsSpan(12));
+        if (BinaryPrimitives.ReadUInt64LittleEndian(node) is var found && found != id)
+        {
+            throw Damaged(id, $"page {id} says that it is page {found}");
+        }
+
+        if (pages > highWater - id || pages > (ulong)(Array.MaxLength / pageSize))
+        {
+            throw Damaged(id, $"page {id} with {pages - 1} more is out of bounds, the high-water mark is {highWater}");
+        }
+
+        int length = (int)pages * pageSize;
+        if (pages > 1)
+        {
+            ArrayPool<byte>.Shared.Return(node);
+            node = ArrayPool<byte>.Shared.Rent(length);
+            ReadPages(id, node.AsSpan(0, length));
+        }
+
+        return checksums.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
+    }
+
+    /// <summary>
+    /// Checks all pages in file order, which is the fastest order for disks. A place without a valid page may be free space; the
+    /// caller finds that out when it walks the tree, and checks pages that are in use again. Returns an array that has, for the
+    /// first page of each valid leaf, the number of pages that the leaf occupies, and 0 for all other pages.
+    /// </summary>
+    public byte[] CheckInOrder(ulong highWater)
+    {
+        var leaves = new byte[highWater];
+        ulong perRead = (ulong)Math.Max(BytesPerRead / pageSize, 1);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)perRead * pageSize);
+        for (ulong start = 2; start < highWater;)
+        {
+            int count = 0;
+            try
+            {
+                count = file.Read((long)start * pageSize, buffer.AsSpan(0,
+                    (int)Math.Min(perRead, highWater - start) * pageSize)) / pageSize;
+            }
+            catch (IOException)
+            {
+                // Ignored here: if one of these pages is in use, the walk through the tree reports it.
+            }
+
+            int at = 0;
+            while (at < count)
+            {
+                ReadOnlySpan<byte> page = buffer.AsSpan(at * pageSize, (count - at) * pageSize);
+                long pages = 1L + BinaryPrimitives.ReadUInt32LittleEndian(page[12..]);
+                bool isPage = BinaryPrimitives.ReadUInt64LittleEndian(page) == start + (ulong)at;
+                if (isPage && pages > count - at && pages <= (long)perRead)
+                {
+                    // This page continues after the end of the buffer. Start the next read at it.
+                    break;
+                }
+
+                ulong id = start + (ulong)at;
+                if (!isPage || pages > count - at || checksums.Check(page[..(int)(pages * pageSize)], id) is not null)
+                {
+                    at++;
+                    continue;
+                }
+
+                if (BinaryPrimitives.ReadUInt16LittleEndian(page[8..]) == (ushort)PageKind.Leaf && !checksums.IsUnsealed(id)
+                    && pages <= byte.MaxValue)
+                {
+                    leaves[id] = (byte)pages;
+                }
+
+                at += (int)pages;
+            }
+
+            start += at > 0 ? (ulong)at : perRead;
+        }
+
+        ArrayPool<byte>.Shared.Return(buffer);
+        return leaves;
+    }
+
+    /// <summary>Reads consecutive pages from the file.</summary>
+    /// <exception cref="BoltException">The pages are unreadable, or the file is too short.</exception>
+    public void ReadPages(ulong id, Span<byte> target)
+    {
+        int count;
+        try
+        {
+            count = file.Read((long)id * pageSize, target);
+        }
+        catch (IOException error)
+        {
+            throw Damaged(id, $"it cannot be read: {error.Message}", error);
+        }
+
+        if (count < target.Length)
+        {
+            throw Damaged(id, "the file ends before or inside of it: it was truncated");
+        }
+    }
+}

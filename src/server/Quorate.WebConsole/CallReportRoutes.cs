@@ -1,0 +1,88 @@
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Quorate.Admin.Observing;
+using Quorate.Protocol.Observing;
+
+namespace Quorate.WebConsole;
+
+/// <summary>Gives the pages what "etcdctl top" and "etcdctl calls" print. Keys and names are escaped as for a terminal.</summary>
+internal static class CallReportRoutes
+{
+    private const int MaxRows = 100;
+
+    public static async Task<JsonObject> TopAsync(ConsoleCall call)
+    {
+        if (!TopReport.Sorts.Contains(call.Text("sort")))
+        {
+            throw new ArgumentException($"sort must be one of {string.Join(", ", TopReport.Sorts)}");
+        }
+
+        int limit = ReadNumber(call, "limit", MaxRows);
+        var window = TimeSpan.FromSeconds(ReadNumber(call, "seconds", 3600));
+        TopReport report = await TopReport.ReadAsync(call.Client, window, call.Text("sort"), call.Cancellation);
+        HeldResourceReport held = report.Held;
+        return new JsonObject
+        {
+            ["summary"] = report.Summary,
+            ["titles"] = VerdictJson.Texts(TopRow.Titles),
+            ["callers"] = Describe([.. report.ByCaller(withHost: true)], limit),
+            ["prefixes"] = report.IsOwnOnly ? null : Describe([.. report.ByPrefix(depth: 0)], limit),
+            ["keys"] = report.IsOwnOnly ? null : Describe([.. report.ByKey()], limit),
+            ["holders"] = Describe(HeldResourceReport.HolderTitles, [.. held.Holders.Select(HeldResourceReport.CellsOf)], limit),
+            ["calls"] = Describe(HeldResourceReport.CallTitles,
+                [.. held.Calls.Select(each => HeldResourceReport.CellsOf(each.Member, each.Call, isHex: false))], limit),
+            ["highlights"] = VerdictJson.Texts(report.Highlights(isHex: false)),
+            ["notes"] = VerdictJson.Texts(
+                [.. report.Notes(window), .. held.NotesOnVersions(), .. held.NotesOnHolders(), .. held.NotesOnCalls()]),
+        };
+    }
+
+    public static async Task<JsonObject> ListAsync(ConsoleCall call)
+    {
+        var request = new CallListRequest
+        {
+            Key = ByteString.FromBase64(call.Text("key")),
+            RangeEnd = ByteString.FromBase64(call.Text("end")),
+            User = call.Text("user"),
+            Kinds = { CallsReport.ParseKinds(call.Text("kind").Split(',')) ?? throw new ArgumentException("unknown kind") },
+            Limit = ReadNumber(call, "limit", MaxRows),
+        };
+        CallsReport report = await CallsReport.ReadAsync(call.Client, request, call.Cancellation);
+        return new JsonObject
+        {
+            ["titles"] = VerdictJson.Texts(CallRowFormatter.Titles(report.IsAboutSlowCalls)),
+            ["calls"] = new JsonArray([.. report.Records.Select(each =>
+                VerdictJson.Texts(CallRowFormatter.CellsOf(each.Member, each.Call, report.IsAboutSlowCalls, isHex: false)))]),
+            ["causes"] = VerdictJson.Texts(report.Causes),
+            ["notes"] = VerdictJson.Texts(report.Gaps()),
+            ["start"] = report.NoteOnStart(),
+        };
+    }
+
+    private static int ReadNumber(ConsoleCall call, string name, int max) =>
+        int.TryParse(call.Text(name), out int number) && number >= 1 && number <= max ? number
+            : throw new ArgumentException($"{name} must be between 1 and {max}");
+
+    private static JsonObject Describe(string[] titles, string[][] rows, int limit) => new()
+    {
+        ["titles"] = VerdictJson.Texts(titles),
+        ["omitted"] = Math.Max(0, rows.Length - limit),
+        ["rows"] = new JsonArray([.. rows.Take(limit).Select(VerdictJson.Texts)]),
+    };
+
+    private static JsonObject Describe(TopRow[] rows, int limit) => new()
+    {
+        ["omitted"] = Math.Max(0, rows.Length - limit),
+        ["rows"] = new JsonArray([.. rows.Take(limit).Select(row => new JsonObject
+        {
+            // The page needs the unescaped user and prefix for its links. The other fields are for display.
+            ["user"] = row.Name,
+            ["prefix"] = row.Prefix.ToBase64(),
+            ["isTruncated"] = row.IsTruncated,
+            ["name"] = CallReportText.Name(row.Name),
+            ["host"] = CallReportText.Name(row.Host),
+            ["figures"] = VerdictJson.Texts(row.Figures()),
+            ["mostly"] = row.Mostly(isHex: false),
+        })]),
+    };
+}
