@@ -322,8 +322,7 @@ internal class ClusterConnection : IAsyncDisposable
                     // A member without a leader would keep the call waiting, although another member could serve it. If no member
                     // has a leader, the call is sent without asking for one: an election may end in time.
                     bool hasChoice = search is not { IsCompleted: true } || endpoint.State == EndpointState.Ready;
-                    RequireLeaderInvoker? asking = Endpoints.Count > 1 && hasChoice ? new RequireLeaderInvoker(connection.Calls)
-                        : null;
+                    RequireLeaderInvoker? asking = Endpoints.Count > 1 && hasChoice ? new(connection.Calls) : null;
                     AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? connection.Calls),
                         ToOptions(token, deadline.ToUtc(), cancellation), request);
                     asksForLeader = asking is { NeedsLeader: true };

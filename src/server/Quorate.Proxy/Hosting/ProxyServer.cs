@@ -69,8 +69,8 @@ internal sealed class ProxyServer : IAsyncDisposable
             TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
         var lane = new WideWindowPool(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
         var calls = new GrpcDispatcher(MakeMethods(lane, options.LogsCalls ? log : null).Methods);
-        _http2 = new Http2Server(_http.HandleAsync, head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? calls.Find(head)
-            : null,
+        _http2 = new Http2Server(_http.HandleAsync,
+            head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
             clients.Limits, new AccountFinder(_accounts));
         Supervisor.RegisterMetrics(_metrics.Registry);
         MemoryBudgetMetrics.Register(_metrics.Registry, _accounts.Budget);
