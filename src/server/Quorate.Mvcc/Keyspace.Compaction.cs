@@ -23,7 +23,10 @@ public sealed partial class Keyspace
     /// <summary>Whether <see cref="RemoveCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanRemoveCompacted => _compactions.Scan is { IsComplete: true } or { Obsolete.IsEmpty: false };
 
-    /// <summary>The revision of the last compaction whose end is committed; -1 if there is none. It is thread-safe.</summary>
+    /// <summary>
+    /// The revision of the last compaction that has finished, as far as the database has committed that; -1 if there is none. It
+    /// is thread-safe.
+    /// </summary>
     public long CommittedCompaction => _compactions.FinishedInDatabase;
 
     /// <summary>
@@ -64,11 +67,14 @@ public sealed partial class Keyspace
         RemoveCompacted(keys);
     }
 
-    /// <summary>Looks for obsolete rows among some more rows, and returns how many it has read. The committer calls it.</summary>
+    /// <summary>
+    /// Scans about this many more rows for those that the running compaction makes obsolete, and returns how many it has read.
+    /// The thread that commits the database calls it.
+    /// </summary>
     public int ScanCompacted(int rows)
     {
-        // Read the scan before taking the view. A view from before the compaction began could lack the last rows that the scan
-        // has to visit.
+        // Get the running scan before BeginRead takes a view of the database. A view from before the compaction began could lack
+        // the last rows that the scan has to visit.
         if (_compactions.Scan is not { IsComplete: false } scan)
         {
             return 0;
@@ -86,8 +92,9 @@ public sealed partial class Keyspace
     }
 
     /// <summary>
-    /// Deletes the obsolete rows found so far. After the scan, removes the old revisions of some more keys from the index. The
-    /// applier calls it between two log entries. Returns the revision of the compaction if this step has ended it.
+    /// Deletes obsolete rows that <see cref="ScanCompacted"/> has found. Once the scan is complete and all of them are deleted,
+    /// it removes the old revisions of about this many keys from the index. The applier calls it between two log entries. Returns
+    /// the revision of the compaction if this step has finished it; otherwise null.
     /// </summary>
     public long? RemoveCompacted(int keys) => _compactions.RemoveSome(_state, keys);
 }

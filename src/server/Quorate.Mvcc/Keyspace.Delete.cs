@@ -54,8 +54,8 @@ public sealed partial class Keyspace
     }
 
     /// <summary>
-    /// Returns the next live keys of a range, at most <c>DeletedAtOnce</c>. A deletion works in such portions because the index
-    /// cannot be walked while it changes, and a list of all keys might not fit into memory.
+    /// Returns at most <c>DeletedAtOnce</c> existing keys of a range, from the key <paramref name="from"/> on. A deletion works
+    /// in such portions because the index cannot be walked while it changes, and a list of all keys might not fit into memory.
     /// </summary>
     private List<KeyEntry> SomeLiveKeys(KeyRange range, byte[] from)
     {

@@ -11,8 +11,8 @@ public sealed partial class Keyspace
     public event Action<KeyHash>? CompactionHashed;
 
     /// <summary>
-    /// The hashes of the last compactions, newest last. Each covers the history between the previous compaction and this one, as
-    /// it was before rows were removed. They are lost at a restart.
+    /// The hashes that the last compactions have computed, newest last. Each covers the history between the previous compaction
+    /// and its own, as it was before rows were removed. They are lost at a restart, and when a snapshot replaces the store.
     /// </summary>
     public IReadOnlyList<KeyHash> CompactionHashes => State.CompactionHashes;
 
@@ -31,9 +31,10 @@ public sealed partial class Keyspace
 
     /// <summary>
     /// Whether all versions of etcd compute the same hash at a revision from the same keys (spec 03 §4.5). They do not at the
-    /// revision of the last compaction, for which some versions return a remembered hash. Nor do they if etcd's set of the rows
-    /// to keep at that revision can be empty, because its hash then depends on how far the compaction has come. That set lacks a
-    /// key that was deleted and put again within the revision, so some other key must exist.
+    /// revision of the last compaction, for which some versions return a remembered hash. Nor do they after a compaction if etcd
+    /// finds no row to keep at the hashed revision, because its hash then depends on how far the compaction has come. etcd keeps
+    /// one row for each existing key, but not for a key that was deleted and put again within the revision. So this looks for a
+    /// key whose newest put is older than the revision, or is its first change, which no deletion can precede.
     /// </summary>
     internal bool HasPortableHash(long revision)
     {

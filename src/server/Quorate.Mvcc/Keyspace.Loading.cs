@@ -12,8 +12,8 @@ public sealed partial class Keyspace
     public void Reload() => Replace(() => { });
 
     /// <summary>
-    /// Replaces the whole store. Readers see the old one until the new one is complete; then all of them switch at once. If the
-    /// two indexes may not fit into memory together, the old one is dropped first, and readers wait.
+    /// Replaces the whole store. Readers see the old store until the new store is complete; then all of them switch at once. If
+    /// the two indexes may not fit into memory together, the old index is dropped first, and readers wait.
     /// </summary>
     /// <param name="exchange">Replaces the backend's database file.</param>
     /// <param name="exchangeOthers">
@@ -56,9 +56,9 @@ public sealed partial class Keyspace
         long compacted = Math.Max(_compactions.FinishedInDatabase, _compactions.ScheduledInDatabase);
         StoreState state = StoreLoader.Load(_backend, compacted, Heap, setLease, makeRoom);
 
-        // The packer works harder the fuller memory is. Report it as full also when clients are running out of room, so that none
-        // is disconnected for memory that packing would free. Cap that figure at Urgent, above which the packer would end slow
-        // readers.
+        // The packer, which compresses the key index, works harder the fuller memory is. Report memory as full also when the room
+        // for clients is small compared with the data, so that no client is disconnected for memory that packing would free. Cap
+        // that second figure at Urgent, above which the packer no longer spares slow readers.
         state.Packer.Fullness = () => Math.Max(Heap.Fullness,
             Math.Min(Indexing.IndexPacker.Urgent, Heap.DataBytes / (Heap.DataBytes + Math.Max(1.0, Heap.ClientRoom))));
         state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
@@ -69,7 +69,8 @@ public sealed partial class Keyspace
     private double HeldByReaders()
     {
         // The state from before the last compaction is kept only for the previous values of events, which are optional. Give it
-        // up if it would keep the compaction from freeing memory.
+        // up if old states keep more of the index than SparedShare, because the packer then holds back, and the compaction would
+        // free little memory.
         if (OldStates.BeforeCompaction is { Pages: not null } optional
             && OldStates.ShareOfIndex(Keys) > Indexing.IndexPacker.SparedShare)
         {
@@ -89,7 +90,9 @@ public sealed partial class Keyspace
     /// Stores the key index when the member stops, unless the next start has little to read without it. No other thread may use
     /// the store.
     /// </summary>
-    /// <param name="least">As for <see cref="Backend.NeedsStoredIndex"/>.</param>
+    /// <param name="least">
+    /// The number of bytes that a start may always read, as for <see cref="Backend.NeedsStoredIndex"/>.
+    /// </param>
     public void StoreIndex(long least)
     {
         FinishStoringIndex();
@@ -110,7 +113,7 @@ public sealed partial class Keyspace
         }
         catch (IOException)
         {
-            // The next start can do without the file. It only takes longer.
+            // The index file could not be written. The next start can do without it, but must read more rows and takes longer.
         }
 
         _backend.Commit();

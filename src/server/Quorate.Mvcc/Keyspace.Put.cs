@@ -9,8 +9,8 @@ namespace Quorate.Mvcc;
 public sealed partial class Keyspace
 {
     /// <summary>
-    /// Applies a put request. Throws, without a change, if its lease does not exist or if it needs a previous value that does not
-    /// exist.
+    /// Applies a put request. Throws, without a change, if its lease does not exist or if it asks to keep the value or the lease
+    /// of a key that does not exist.
     /// </summary>
     public PutResponse Put(PutRequest request) => (PutResponse)Complete(Write(request, hasCaller: true));
 

@@ -65,7 +65,8 @@ public sealed partial class Keyspace
         LazyResponse response = ResponseOf(message, reading);
         foreach (RequestOp operation in request.Success.Concat(request.Failure))
         {
-            // A range at a compacted revision is an error only if its branch runs.
+            // Keep each revision that either branch reads available. A range at a compacted revision is skipped here and not
+            // refused, because it is an error only if its branch runs.
             if (operation.RequestRange.Revision >= reading.Compacted)
             {
                 response.Read.Require(PositionOf(operation.RequestRange, reading.Revision));

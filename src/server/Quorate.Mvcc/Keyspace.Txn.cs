@@ -91,7 +91,8 @@ public sealed partial class Keyspace
     {
         if (compare.Target is not (Compare.Types.CompareTarget.Value or Compare.Types.CompareTarget.Lease))
         {
-            // The index has these numbers. Reading the row could make all writes wait for the disk.
+            // The index has the key's version and its create and mod revisions. Reading the row could make all writes wait for
+            // the disk.
             return TxnComparisons.Holds(compare,
                 new RowParts { Created = key.Created, Modified = key.Newest.Main, Version = key.Version });
         }
@@ -127,8 +128,9 @@ public sealed partial class Keyspace
     }
 
     /// <summary>
-    /// Throws if a range in a transaction cannot be read. Here a negative revision is an error; in a plain range request it means
-    /// the current revision.
+    /// Throws if a range request names a future or compacted revision. A negative revision below <paramref name="compacted"/>
+    /// counts as compacted, which is the rule inside transactions. Outside of them it means the current revision, so
+    /// <c>BeginRange</c> checks only positive ones.
     /// </summary>
     private static void CheckRange(RangeRequest request, long current, long compacted)
     {

@@ -5,10 +5,12 @@ using Quorate.Protocol;
 
 namespace Quorate.Mvcc;
 
-/// <summary>Quick questions about the current keys, for checks before a proposal. All of them are thread-safe.</summary>
+/// <summary>
+/// Counts and sizes of the current keys, mainly for checks before a request is proposed. All these methods are thread-safe.
+/// </summary>
 public sealed partial class Keyspace
 {
-    /// <summary>Returns the number of keys in a range, without visiting them.</summary>
+    /// <summary>Returns the number of keys in a range. It uses the counts in the index, and does not visit each key.</summary>
     /// <param name="assumed">Distinct keys in the range that count even if they do not exist.</param>
     internal long CountKeys(KeyRange range, IEnumerable<ByteString>? assumed = null)
     {
@@ -26,7 +28,7 @@ public sealed partial class Keyspace
     /// <inheritdoc cref="KeyIndexView.CountEntries"/>
     internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => Current().Keys.CountEntries(from, below);
 
-    /// <summary>An upper bound of the bytes that a deletion adds to the database.</summary>
+    /// <summary>An upper bound of the bytes that a deletion adds to the database; 0 for null.</summary>
     internal long TombstoneSize(DeleteRangeRequest? deletion)
     {
         if (deletion is not { RangeEnd.IsEmpty: false })

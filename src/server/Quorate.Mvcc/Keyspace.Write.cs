@@ -19,19 +19,21 @@ public sealed partial class Keyspace
     private readonly List<NotedRead> _reads = [];
     private readonly RevisionWriter _changes;
 
-    /// <summary>The number of changes in the newest revision.</summary>
+    /// <summary>The number of changes in the last revision that <c>CompleteRevision</c> has completed.</summary>
     private int _lastChanges;
 
     private long NextRevision => _state.Revision + 1;
 
     /// <summary>
-    /// The revision at which operations of the current request read. After the first change of the request, they see that change.
+    /// The revision at which the request that is being applied reads: the current one until the request makes its first change,
+    /// and from then on the next one, which contains its changes.
     /// </summary>
     private long ReadRevision => _changes.Count > 0 ? NextRevision : _state.Revision;
 
     /// <summary>Applies a put, a deletion or a transaction. If it throws, nothing has changed.</summary>
     /// <returns>
-    /// The response message. If it should contain pairs and somebody waits for it, a <see cref="LazyResponse"/> instead.
+    /// The response message, or a <see cref="LazyResponse"/> if the response must contain key-value pairs and
+    /// <paramref name="hasCaller"/> says that a client waits for it.
     /// </returns>
     internal object Write(IMessage request, bool hasCaller)
     {
@@ -53,14 +55,19 @@ public sealed partial class Keyspace
         return response;
     }
 
-    /// <summary>Returns the message of a result of <see cref="Write"/>, with its pairs.</summary>
+    /// <summary>
+    /// Turns a result of <see cref="Write"/> into its response message. For a <see cref="LazyResponse"/>, it reads the key-value
+    /// pairs into the message and disposes the result.
+    /// </summary>
     internal static IMessage Complete(object written)
     {
         using var response = written as LazyResponse;
         return response?.ToMessage() ?? (IMessage)written;
     }
 
-    /// <summary>Completes a revision: makes it visible to readers and notifies watchers.</summary>
+    /// <summary>
+    /// Completes a revision: makes it visible to readers and notifies watchers. Does nothing if no key was changed.
+    /// </summary>
     /// <remarks>
     /// The order matters to readers, which use no lock. The rows and the index are complete before the revision is published, so
     /// a reader that sees the revision finds all its changes. Watchers are notified last, so a watcher that has to read this
@@ -91,8 +98,8 @@ public sealed partial class Keyspace
         var newest = new ReadPosition(response.Read.Revision, changes);
         foreach ((IMessage part, RangeRequest request, ReadPosition position) in reads)
         {
-            // A read after the last change of the revision sees the whole revision. Say so, because only then can the index count
-            // the keys of the range without visiting them.
+            // A read after the last change of the revision sees the whole revision. Give it the position of the whole revision,
+            // because only then can the index count the keys of the range without visiting them.
             foreach (int work in response.StepsOf(part, request, position == newest ? new ReadPosition(newest.Main) : position))
             {
                 yield return work;

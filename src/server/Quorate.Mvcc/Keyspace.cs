@@ -8,7 +8,7 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// A member's key-value store with all its revisions (spec 02). Only the applier thread changes it. Readers use immutable views,
-/// so they never block.
+/// so they never wait for a write. They wait only while a snapshot replaces the store.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class Keyspace
@@ -38,7 +38,7 @@ public sealed partial class Keyspace
         _compactions.Resume(_state);
     }
 
-    /// <summary>The revision of the last change; 1 for an empty store.</summary>
+    /// <summary>The current revision. It is 1 in a new store, and each request that changes keys adds one.</summary>
     public long Revision => State.Revision;
 
     /// <summary>The revision of the last compaction; -1 if there was none.</summary>
@@ -53,7 +53,8 @@ public sealed partial class Keyspace
     internal KeyIndexView Keys => State.Index.Published;
 
     /// <summary>
-    /// Whether the old index was dropped for a received snapshot, so that new reads wait until the new index is ready.
+    /// Whether a received snapshot is replacing the store and the old state has begun to end, which drops its index. New reads
+    /// then wait until the new index is ready.
     /// </summary>
     internal bool IsLoading => State.IsEnding;
 
@@ -83,8 +84,8 @@ public sealed partial class Keyspace
     {
         while (true)
         {
-            // The order of these reads matters. Each value can only be newer than the one before it, and readers ignore
-            // everything that is newer than the revision.
+            // The order of these reads matters. The index and the rows are taken after the revision, so they contain all changes
+            // up to it. They may also contain later changes, which readers ignore.
             StoreState state = State;
             long compacted = state.Compacted;
             long revision = state.Revision;
@@ -103,7 +104,8 @@ public sealed partial class Keyspace
             BackendView view = _backend.AcquireView();
             if (state.Kept is null && state.Compacted == compacted)
             {
-                // When the view was acquired, the database had not been replaced, and no later compaction had removed anything.
+                // Kept is set before a snapshot replaces the database, and Compacted rises before rows are removed. Neither has
+                // happened, so the view belongs to this state and has all rows that the reader may need.
                 return new ReaderView(state, revision, compacted, root, view);
             }
 

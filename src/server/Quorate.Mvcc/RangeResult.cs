@@ -19,7 +19,10 @@ public sealed unsafe partial class RangeResult : IDisposable
     private void* _copy;
     private bool _isSlow;
 
-    /// <param name="planned">The response to a range request. The result stays valid after that is disposed.</param>
+    /// <param name="planned">
+    /// The response to a range request, after its <c>Plan</c> has found the rows. The result takes its own reference to the view
+    /// of the database, so it stays valid after the response is disposed.
+    /// </param>
     internal RangeResult(LazyResponse planned)
     {
         var message = (RangeResponse)planned.Message;

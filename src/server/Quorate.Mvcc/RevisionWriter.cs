@@ -12,9 +12,9 @@ internal sealed class RevisionWriter(Backend backend)
     private const int KeptChanges = 4096;
 
     /// <summary>
-    /// Up to about this many bytes, each deleted key of a revision is copied into a change of its own. Further keys go into
-    /// a <see cref="TombstoneList"/>, which refers to the index instead. That keeps whole packed runs in memory, which
-    /// does not pay for a few keys.
+    /// Up to about this many bytes, each deleted key of a revision is copied into a change of its own. Further keys go into a
+    /// <see cref="TombstoneList"/>, which refers to the index instead. Such a reference keeps a whole <c>PackedKeyRun</c>, a
+    /// block of many keys, in memory, which does not pay for a few keys.
     /// </summary>
     private const int MaxCopiedBytes = 256 << 10;
 
@@ -57,7 +57,7 @@ internal sealed class RevisionWriter(Backend backend)
         Count++;
     }
 
-    /// <summary>Ends the revision. Only now can readers find all its rows.</summary>
+    /// <summary>Ends the revision and returns its changes. Only now have all its rows been passed to the database.</summary>
     public ChangeList Complete()
     {
         Flush();

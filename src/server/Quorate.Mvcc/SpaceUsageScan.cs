@@ -8,8 +8,8 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// Measures which keys fill a database, in short steps. It holds no read transaction between the steps, so a compaction can
-/// remove rows that it has yet to count. The scan then starts over, up to <c>MaxAttempts</c> times. The last attempt continues
-/// despite a compaction, and its result is marked as approximate.
+/// remove rows that it has yet to count. The scan then starts over, for at most <c>MaxAttempts</c> attempts in all. The last
+/// attempt continues despite a compaction, and its result is then marked as approximate.
 /// </summary>
 internal sealed class SpaceUsageScan
 {
@@ -24,7 +24,7 @@ internal sealed class SpaceUsageScan
     private int _attempt = 1;
 
     /// <param name="ranges">The parts of the request's prefix to count, in order.</param>
-    /// <param name="cachedRows">The capacity of its <see cref="ValueLengthCache"/>. It affects only the speed.</param>
+    /// <param name="cachedRows">The capacity of the scan's <see cref="ValueLengthCache"/>. It affects only the speed.</param>
     public SpaceUsageScan(Keyspace keyspace, SpaceRequest request, IReadOnlyList<KeyRange> ranges, int cachedRows)
     {
         (_keyspace, _request, _ranges) = (keyspace, request, ranges);

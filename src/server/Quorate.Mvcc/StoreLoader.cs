@@ -22,7 +22,9 @@ internal static class StoreLoader
     /// Builds the key index from the stored index and the rows after it, or from all rows if there is no stored index.
     /// </summary>
     /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>
-    /// <param name="makeRoom">Called once, before the new index might no longer fit beside the present data.</param>
+    /// <param name="makeRoom">
+    /// Frees memory. It is called at most once: when the new index has grown to the room that is left beside the present data.
+    /// </param>
     public static StoreState Load(Backend backend, long compacted, HeapPlan heap, Action<ReadOnlySpan<byte>, long> setLease,
         Action? makeRoom)
     {

@@ -27,7 +27,7 @@ internal sealed class StoreState(KeyIndex index)
     public IndexPacker Packer { get; } = new(index);
 
     /// <summary>
-    /// Finds the lease of a key without reading its row; null if the lessor does not know the lease of every key. It is set
+    /// Finds the lease of a key without reading its row; null if a row may name a lease that the lessor does not have. It is set
     /// before the state is published.
     /// </summary>
     public Reading.LeaseLookup? Leases { get; set; }
@@ -62,14 +62,16 @@ internal sealed class StoreState(KeyIndex index)
         set => Volatile.Write(ref _kept, value);
     }
 
-    /// <summary>True once the keyspace has begun to switch to the next state. New readers wait for that.</summary>
+    /// <summary>
+    /// True once the keyspace has begun to switch to the next state. New readers then wait until the next state is ready.
+    /// </summary>
     public bool IsEnding => _successor is not null;
 
     public void BeginEnding() => _successor ??= new TaskCompletionSource<bool>();
 
     /// <summary>
-    /// Wakes the readers that wait for the next state. If loading that has failed (<paramref name="hasSuccessor"/> is false),
-    /// they throw the error that the server has stopped.
+    /// Wakes the readers that wait for the next state. If that state could not be loaded (<paramref name="hasSuccessor"/> is
+    /// false), they throw the error that the server has stopped.
     /// </summary>
     public void End(bool hasSuccessor) => _successor?.SetResult(hasSuccessor);
 

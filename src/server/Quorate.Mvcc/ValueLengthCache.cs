@@ -36,7 +36,10 @@ internal sealed class ValueLengthCache(Keyspace keyspace, int capacity)
             : (int)Math.Clamp(keys + keyspace.Revision - keyspace.CompactedRevision, 0, MaxRows);
     }
 
-    /// <summary>Reads about this many rows, or a MiB of them. Returns false if nothing was left to read.</summary>
+    /// <summary>
+    /// Caches about this many more rows, but stops after <c>BackgroundPace.BytesPerStep</c> bytes. Returns false, without
+    /// reading, if the cache is full or the pass over the database has ended.
+    /// </summary>
     public bool Fill(int items)
     {
         if (_next > _last || _rows.Count == capacity)

@@ -8,8 +8,8 @@ internal sealed class LeaseState(long id, long ttl)
     public long Ttl => ttl;
 
     /// <summary>
-    /// The remaining seconds that the last lease checkpoint in the log recorded; 0 if there was none. A new leader gives the
-    /// lease this time instead of its full time to live.
+    /// The remaining seconds that the last lease checkpoint in the log recorded; 0 if there was none, or if it was cleared for a
+    /// renewal. If it is above 0, a new leader gives the lease this time instead of its full time to live.
     /// </summary>
     public long RemainingTtl { get; set; }
 

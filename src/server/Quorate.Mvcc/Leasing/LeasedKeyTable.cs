@@ -4,10 +4,10 @@ namespace Quorate.Mvcc.Leasing;
 
 /// <summary>Finds the lease of a key, and maintains <see cref="LeaseState.Keys"/>. The lessor's lock guards it.</summary>
 /// <remarks>
-/// A key is in the list of a lease exactly if the table maps the key to that lease, and the table has its index in that list.
-/// <c>Add</c> and <c>Remove</c> change both together. A revocation deletes the keys in the list, so a stale entry would delete a
-/// key that has moved to another lease, and a missing entry would let a key outlive its lease. The only exception is a revoked
-/// lease: it gives up its list at once, and its keys leave the table as they are deleted.
+/// A key is in the list of a lease exactly if the table maps the key to that lease, and the table has the key's index in that
+/// list. <c>Add</c> and <c>Remove</c> change both together. A revocation deletes the keys in the list, so a stale entry would
+/// delete a key that has moved to another lease, and a missing entry would let a key outlive its lease. The only exception is a
+/// revoked lease: it gives up its list at once, and its keys leave the table as they are deleted.
 /// </remarks>
 internal sealed class LeasedKeyTable
 {

@@ -13,10 +13,11 @@ namespace Quorate.Mvcc.Leasing;
 /// <remarks>
 /// A lease must not end before the time to live of its last confirmed renewal has passed. No clock removes a lease here: the
 /// leader proposes a revocation, so all members delete the keys at the same position in the log. A new leader does not know when
-/// the last renewal was, but it was before <c>Promote</c>, so a full time to live from then on is long enough. It uses the
-/// shorter time of a checkpoint if there is one, so the caller must clear that before it confirms a renewal. The caller must also
-/// confirm its leadership with a quorum before it answers a renewal or proposes a revocation. Otherwise a deposed leader could
-/// promise time that its successor does not grant, or end a lease that the successor has renewed.
+/// the last renewal was, but it was before <c>Promote</c>, so a full time to live from then on is long enough. If a checkpoint in
+/// the log has recorded a shorter remaining time, a new leader uses that, so the caller must clear the checkpoint before it
+/// confirms a renewal. The caller must also confirm its leadership with a quorum before it answers a renewal or proposes a
+/// revocation. Otherwise a deposed leader could promise time that its successor does not grant, or end a lease that the successor
+/// has renewed.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Lessor : IKeyLeases
@@ -25,7 +26,7 @@ public sealed class Lessor : IKeyLeases
     public const long MaxTtl = 9_000_000_000;
 
     /// <summary>
-    /// The memory of one lease in bytes, with its list and its entries in the tables and the queue of expiries.
+    /// The approximate bytes of one lease, with its key list and its entries in the tables and the expiry queue.
     /// </summary>
     private const int LeaseSize = 250;
 
@@ -64,10 +65,13 @@ public sealed class Lessor : IKeyLeases
 
     internal LeaseOwners Owners { get; } = new();
 
-    /// <summary>The caller (host and user) of each grant that this member has served. A log entry names only the user.</summary>
+    /// <summary>
+    /// The client (host and user) that asked for each lease, if it asked this member. <c>Owners</c> comes from the log, and so
+    /// knows only the user.
+    /// </summary>
     internal LeaseOwners Grantees { get; } = new();
 
-    /// <summary>The memory that the leases and their copies of keys need. It takes no lock.</summary>
+    /// <summary>The approximate bytes of the leases and of their copies of keys. Reading it takes no lock.</summary>
     internal long Bytes => ((long)_leases.Count * LeaseSize) + _keys.Bytes;
 
     bool IKeyLeases.MayHaveIgnoredKey => _hasIgnoredKey;
@@ -228,7 +232,7 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
-    /// <summary>Whether a lease has expired and is not revoked yet. Only the leader knows. It looks at every lease.</summary>
+    /// <summary>Whether any lease has expired and is not revoked yet; always false on a follower. It scans all leases.</summary>
     public bool HasExpiredLease()
     {
         lock (_lock)
@@ -247,9 +251,7 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
-    /// <summary>
-    /// Records in <see cref="Grantees"/> which caller a lease was granted to, unless the lease was already revoked.
-    /// </summary>
+    /// <summary>Records in <see cref="Grantees"/> which client got a lease, unless the lease was already revoked.</summary>
     internal void NoteGrantee(long id, string caller)
     {
         lock (_lock)
@@ -363,8 +365,9 @@ public sealed class Lessor : IKeyLeases
     }
 
     /// <summary>
-    /// Returns the remaining time, in whole seconds, of each lease whose time to live exceeds <paramref name="atLeast"/>. These
-    /// values go into a checkpoint. None exceeds the time to live, or the extensions of successive leaders would add up.
+    /// Returns, for a checkpoint, the remaining seconds (rounded up) of each unexpired lease whose time to live exceeds
+    /// <paramref name="atLeast"/>; nothing on a follower. They are capped at the time to live, or the extra time that each new
+    /// leader grants in <c>Promote</c> would add up.
     /// </summary>
     public IReadOnlyList<(long Id, long Remaining)> DequeueCheckpoints(TimeSpan atLeast)
     {
@@ -378,7 +381,7 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
-    /// <summary>Whether a checkpoint has recorded the remaining time of a lease.</summary>
+    /// <summary>Whether a checkpoint has recorded a remaining time for a lease, and no later one has reset it to 0.</summary>
     public bool HasCheckpoint(long id)
     {
         lock (_lock)
@@ -446,8 +449,8 @@ public sealed class Lessor : IKeyLeases
     }
 
     /// <summary>
-    /// Removes revoked leases from the queue of expiries when they outnumber the others. Otherwise they would stay until their
-    /// original expiry, which may be years away. Rebuilding the queue so rarely costs little per lease.
+    /// Removes revoked leases from the queue of expiries when they outnumber the existing leases by more than <c>ManyLeases</c>.
+    /// Without this, they would stay until their expiry, which may be years away. So rare a rebuild costs little per lease.
     /// </summary>
     private void ForgetRevoked()
     {

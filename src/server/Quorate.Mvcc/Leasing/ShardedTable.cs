@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>
-/// A hash table whose memory follows its count closely, in both directions. A single dictionary never shrinks, and needs three
-/// times its size at the moment when it grows. It is not thread-safe.
+/// A hash table that is split into many small dictionaries, so that its memory grows and shrinks in small steps. A single
+/// dictionary never shrinks, and needs three times its size at the moment when it grows. It is not thread-safe.
 /// </summary>
 internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? comparer = null)
     where TKey : notnull
@@ -20,7 +20,7 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
 
     public int Count { get; private set; }
 
-    /// <summary>The entries in no particular order. The table must not change meanwhile.</summary>
+    /// <summary>The entries in no particular order. The table must not change while they are enumerated.</summary>
     public IEnumerable<KeyValuePair<TKey, TValue>> All => _shards.Where(shard => shard is not null).SelectMany(shard => shard!);
 
     public IEnumerable<TValue> Values => All.Select(entry => entry.Value);

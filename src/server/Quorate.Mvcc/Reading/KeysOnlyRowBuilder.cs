@@ -7,13 +7,14 @@ namespace Quorate.Mvcc.Reading;
 
 /// <summary>
 /// Builds the rows of a keys-only response from the index, so that no page of the database is read. The index describes only the
-/// newest revision of each key. A key that has changed since gets its stored row, whose value the encoders leave out.
+/// newest revision of each key. A key that has changed since the revision that is read gets its stored row, whose value the
+/// encoders leave out.
 /// </summary>
 internal static class KeysOnlyRowBuilder
 {
     /// <summary>
-    /// The maximum length in bytes of a key whose row is built from the index. A longer key gets its stored row, which bounds the
-    /// memory of a chunk.
+    /// The maximum length in bytes of a key whose row is built from the index. A longer key gets its stored row, which needs no
+    /// buffer. That bounds the memory that <c>Build</c> allocates for each key.
     /// </summary>
     private const int MaxKey = 512;
 
@@ -58,7 +59,7 @@ internal static class KeysOnlyRowBuilder
         return rows;
     }
 
-    /// <summary>Returns the key, or nothing if it does not fit.</summary>
+    /// <summary>Copies the key into the space and returns the copy; returns an empty span if the key does not fit.</summary>
     private static Span<byte> CopyKey(in KeyEntry key, Span<byte> space)
     {
         int length = key.KeyLength;

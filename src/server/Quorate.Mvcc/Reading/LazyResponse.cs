@@ -25,7 +25,10 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     private Dictionary<object, ResponseRows>? _rowsOfParts;
     private IEnumerator<int>? _steps;
 
-    /// <summary>The response without its pairs. It is complete once it is planned.</summary>
+    /// <summary>
+    /// The response message. Its other fields are complete once the response is planned, but its key-value pairs are left out
+    /// unless <see cref="ToMessage"/> copies them in.
+    /// </summary>
     public IMessage Message => message;
 
     public ReadStateHold Read => read;
@@ -43,10 +46,16 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     public ResponseRows? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows
         : _rowsOfParts?.GetValueOrDefault(part);
 
-    /// <summary>Sets the steps that plan the response. The caller builds them with <see cref="StepsOf"/>.</summary>
+    /// <summary>
+    /// Sets the steps that plan the response, that is, find its pairs and their size. The caller builds them with
+    /// <see cref="StepsOf"/>.
+    /// </summary>
     public void PlanWith(IEnumerable<int> steps) => (_steps, read.IsScanning) = (steps.GetEnumerator(), true);
 
-    /// <summary>Returns the steps that find the pairs of a part of the message. A single key is found at once.</summary>
+    /// <summary>
+    /// Returns the steps that find the pairs for <paramref name="part"/>, which is the message itself or the response to one of
+    /// its operations. Each step yields its work, counted in visited keys. A single key is looked up during this call.
+    /// </summary>
     public IEnumerable<int> StepsOf(IMessage part, RangeRequest request, ReadPosition position)
     {
         var scan = new RangeScan(read, request, position, pages);
@@ -119,8 +128,9 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     }
 
     /// <summary>
-    /// Moves the first pairs of a planned range into a message of RangeStream, as <see cref="ResponseRows.SplitOff"/> does. Only
-    /// the last message has the other fields (spec 02 §3). The result shares this response's read, and must not be disposed.
+    /// Moves the first pairs of a planned range into the next message of a RangeStream call, within the limits of
+    /// <see cref="ResponseRows.SplitOff"/>. Only the last message has the header, the count and the flag <c>More</c>
+    /// (spec 02 §3). The result shares this response's <see cref="Read"/>, and so must not be disposed.
     /// </summary>
     public LazyResponse NextStreamMessage(long maxCount, long maxSize)
     {
@@ -175,7 +185,9 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
         }
     }
 
-    /// <summary>Runs steps until they have handled a number of keys. Returns true if none is left.</summary>
+    /// <summary>
+    /// Runs planning steps until they have done this much work, counted in visited keys. Returns true if planning has finished.
+    /// </summary>
     private bool TryFinish(int work)
     {
         if (_steps is null)

@@ -2,7 +2,7 @@ using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Reading;
 
-/// <summary>Tells a reader the lease of a put without its row, although the lessor knows only the present leases.</summary>
+/// <summary>Finds the lease with which a key was put by asking the lessor, which saves reading the key's row.</summary>
 /// <remarks>
 /// The lessor knows only the present lease of a key, which is that of the put only if the key has not changed since. A key's
 /// lease changes only with a new revision of that key, and the applier adds that revision to the index before it tells the
@@ -14,7 +14,9 @@ internal sealed class LeaseLookup(KeyIndex index, Func<ReadOnlySpan<byte>, long>
 {
     private volatile KeyIndex? _index = index;
 
-    /// <summary>Must be called before the lessor takes the leases of another database. No lease is found afterwards.</summary>
+    /// <summary>
+    /// Must be called before the lessor takes the leases of another database. <c>Find</c> then always returns null.
+    /// </summary>
     public void End() => _index = null;
 
     /// <summary>Returns the lease of a key, or 0 if it has none; null if only its row can tell.</summary>

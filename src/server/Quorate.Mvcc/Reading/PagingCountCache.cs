@@ -28,7 +28,9 @@ internal sealed class PagingCountCache
     public long? Find(long revision, byte[] first, byte[]? below) => Array.Find(_rests, rest => rest?.Revision == revision
         && rest.First.AsSpan().SequenceEqual(first) && rest.Below.AsSpan().SequenceEqual(below))?.Count;
 
-    /// <summary>Caches a count for <see cref="Find"/>. It replaces the oldest entry.</summary>
+    /// <summary>
+    /// Caches a count for <see cref="Find"/> in place of the oldest entry, unless the count is small or a key is very long.
+    /// </summary>
     public void Add(long revision, byte[] first, byte[]? below, long count)
     {
         if (count >= LeastCount && first.Length <= MaxKey && below is not { Length: > MaxKey })

@@ -43,7 +43,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     public int Count => _heap.Count;
 
-    /// <summary>Adds the next key of the range. Returns the work done, as in <see cref="RangeScan.Steps"/>.</summary>
+    /// <summary>Adds the next key of the range. Returns the work done, in units of one visited key.</summary>
     public int Add(in KeyEntry key, Revision revision)
     {
         var candidate = new Candidate(FieldOf(key, revision), key.Place.Holder, key.Place.Index, _added++);
@@ -62,8 +62,8 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
         return TakeWork();
     }
 
-    /// <summary>Removes the key that comes last. Returns the work done.</summary>
-    /// <param name="place">Its <see cref="KeyEntry.Place"/>.</param>
+    /// <summary>Removes the key that comes last in the response. Returns the work done, in units of one visited key.</summary>
+    /// <param name="place">The <see cref="KeyEntry.Place"/> of the removed key.</param>
     public int RemoveLast(out (object, int) place)
     {
         if (_heap.Count % PlacesPerCharge == 0)
@@ -109,7 +109,8 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     /// <summary>
     /// Returns a number that sorts like the field by which the range is sorted. For a value, it consists of the first eight
-    /// bytes, and ties are resolved by comparing the whole values.
+    /// bytes, and ties are resolved by comparing the whole values. Keys are added in key order, so a count of them sorts like the
+    /// key.
     /// </summary>
     private long FieldOf(in KeyEntry key, Revision revision)
     {

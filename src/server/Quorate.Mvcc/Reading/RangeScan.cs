@@ -72,7 +72,8 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     }
 
     /// <summary>
-    /// Does the work of a request for a range of keys. Each element is a step: the number of keys that it handled.
+    /// Does the work of a request for a range of keys. It yields after each step, with the work of that step in units of one
+    /// visited key.
     /// </summary>
     public IEnumerable<int> Steps()
     {
@@ -114,7 +115,10 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
         read.Charge(-(long)sorted.Length * Unsafe.SizeOf<(object, int)>());
     }
 
-    /// <summary>Visits the keys of the range, and passes them to the ranking if there is one, otherwise to the rows.</summary>
+    /// <summary>
+    /// Visits and counts the keys of the range. Those that belong in the result go to the sorter <paramref name="ranking"/>, or
+    /// straight to <see cref="Rows"/> if that is null. It yields the work of each step.
+    /// </summary>
     private IEnumerable<int> Walk(RangeKeySorter? ranking, KeyBatch batch)
     {
         byte[] start = request.Key.ToByteArray();
@@ -165,8 +169,8 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     }
 
     /// <summary>
-    /// Counts the keys of a range without visiting them. The index has counts only for its own revision, so this returns null if
-    /// another revision is read.
+    /// Counts the keys of a range without visiting them. The index has counts only for the revision of its view, so this returns
+    /// null if an earlier position is read, or if the view is newer than the read.
     /// </summary>
     private long? CountByIndex(byte[] start, byte[]? below) =>
         position == new ReadPosition(read.Revision) && read.Index.Since <= position.Main

@@ -11,7 +11,9 @@ internal readonly record struct ReadPosition(long Main, int Changes = int.MaxVal
     public bool IsWholeRevision => Changes == int.MaxValue;
 
     /// <summary>
-    /// The highest revision at which the store can be compacted without losing a row that is visible at this position.
+    /// The highest revision at which the store can be compacted without losing a row that is visible at this position. Within a
+    /// revision it is one less, because a compaction at <c>Main</c> would remove the rows that the later changes of that revision
+    /// replace.
     /// </summary>
     public long MaxCompaction => IsWholeRevision ? Main : Main - 1;
 

@@ -19,9 +19,9 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
     private const int BaseSize = 1024;
 
     /// <summary>
-    /// The most bytes that a read uses to keep rows between planning and sending. Further rows are looked up twice: once for the
-    /// size of the response, and again when they are sent. If such rows belong to a sorted or filtered keys-only list, they are
-    /// then read from the database and not from the index.
+    /// Once a read has kept this many bytes of rows between finding and sending them, it keeps no more. Further rows are looked
+    /// up twice: once for the size of the response, and again when they are sent. For a sorted or filtered keys-only list, the
+    /// second lookup reads the database, because only rows of consecutive keys can be rebuilt from the index.
     /// </summary>
     private const int MaxKept = 4 << 20;
 
@@ -37,7 +37,10 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
     /// </summary>
     private long _uncounted = BaseSize;
 
-    /// <summary>The size of the rows of the largest chunk in bytes. So much is needed to load any chunk again.</summary>
+    /// <summary>
+    /// The size in bytes of the largest array of rows that a <c>RowChunk</c> of this read has had. It stays charged, so that
+    /// there is always memory to load any one chunk again.
+    /// </summary>
     private int _largestChunk;
 
     /// <summary>The bytes that are reserved for rebuilding the rows of a keys-only chunk from the index.</summary>
@@ -65,7 +68,9 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
     /// </summary>
     public bool IsScanning { get; set; }
 
-    /// <exception cref="EtcdException">The read was ended from outside.</exception>
+    /// <exception cref="EtcdException">
+    /// The read was ended to free memory or disk space, or because the store has failed.
+    /// </exception>
     public BackendView View => _view ?? throw Failure;
 
     public override BoltReadTransaction? Pages => _view?.Committed;
@@ -86,7 +91,7 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
     public void Require(ReadPosition position) => _maxCompaction = Math.Min(_maxCompaction, position.MaxCompaction);
 
     /// <summary>
-    /// Prepares the read for lasting longer than one step: subjects it to the limits on old states
+    /// Prepares a read that cannot be completed at once: subjects it to the limits on old states
     /// (<see cref="StateHold.Register"/>), and charges its memory to an account from now on. Further calls do nothing.
     /// </summary>
     public void Prolong(Account account)
@@ -133,7 +138,10 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
         }
     }
 
-    /// <summary>Looks up the rows of a chunk again. It keeps them until another chunk is loaded.</summary>
+    /// <summary>
+    /// Looks up the rows of a chunk again. The chunk keeps them until another chunk is loaded, or the read leaves its view of the
+    /// database.
+    /// </summary>
     public Row[] Load(RowChunk chunk)
     {
         _loaded?.Rows = null;
@@ -152,7 +160,10 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
 
     public RowParts PartsOf(Revision one) => RowCodec.Decode(RowFetcher.Fetch(View, one).Span);
 
-    /// <summary>Returns the create revision and the version of a put. It reads the row only if the key has changed.</summary>
+    /// <summary>
+    /// Returns the create revision and the version of a put. The index has them only for the newest revision of a key, so it
+    /// reads the row if the key has changed since the put.
+    /// </summary>
     public (long Created, long Version) GenerationOf(in KeyEntry key, Revision put)
     {
         if (key.GenerationOf(put) is { } known)
@@ -213,7 +224,10 @@ internal sealed class ReadStateHold(StateReclaimer states, StateView reading) : 
         ? new(StatusCode.Unavailable, MemoryBudget.LostResponseText)
         : new(StatusCode.ResourceExhausted, MemoryBudget.ShortageText);
 
-    /// <summary>Forgets all rows. They point into the view, and would keep its batches from the garbage collector.</summary>
+    /// <summary>
+    /// Forgets the rows of all chunks. They point into the view of the database that is about to be released, and would keep its
+    /// batches of writes from being garbage-collected.
+    /// </summary>
     private void DropRows()
     {
         for (; _kept is not null; _kept = _kept.NextKept)

@@ -12,14 +12,20 @@ internal sealed class ReadTransactionHold(BoltReadTransaction transaction) : Sta
 
     public override BoltReadTransaction? Pages => _transaction;
 
-    /// <summary>Runs one step on the state, or throws why the hold has ended.</summary>
+    /// <summary>
+    /// Runs a short function on the read transaction, which stays open meanwhile. If the hold has ended, it throws the error that
+    /// ended it, or <c>ObjectDisposedException</c>.
+    /// </summary>
     public T Read<T>(Func<BoltReadTransaction, T> step)
     {
         using Lock.Scope scope = Enter();
         return step(_transaction ?? throw Failure);
     }
 
-    /// <summary>Returns a copy of the file in parts of a size in bytes. The hold ends when the last one is read.</summary>
+    /// <summary>
+    /// Returns a copy of the database file in parts of at most <paramref name="size"/> bytes. The hold ends when the last part is
+    /// read.
+    /// </summary>
     public IEnumerable<byte[]> ReadParts(int size)
     {
         for (long offset = 0; offset < Size; offset += size)

@@ -35,7 +35,7 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
         + WireFieldWriter.FieldSize((ulong)row.Modified) + WireFieldWriter.FieldSize((ulong)row.Version)
         + WireFieldWriter.FieldSize((ulong)row.Lease);
 
-    /// <summary>Returns what rows add to <see cref="Size"/>.</summary>
+    /// <summary>Returns the bytes that these rows take in a response, with their tags and lengths.</summary>
     public static long SizeOf(ReadOnlySpan<Row> rows, bool keysOnly)
     {
         long size = 0;
@@ -47,9 +47,12 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
         return size;
     }
 
-    /// <summary>Adds the rows of some revisions.</summary>
+    /// <summary>Appends the rows of the given revisions as one chunk, and adds them to the count and the size.</summary>
     /// <param name="keys">The key of each revision. Only a keys-only set needs them.</param>
-    /// <param name="firstKey">The first of the keys if they are consecutive at the position; otherwise null.</param>
+    /// <param name="firstKey">
+    /// The key of the first row, if the rows are those of consecutive existing keys at <paramref name="position"/>; otherwise
+    /// null. With it, the chunk can find its revisions in the index again and need not store them.
+    /// </param>
     public void Add(ReadOnlySpan<Revision> revisions, ReadOnlySpan<KeyEntry> keys, ReadPosition position, byte[]? firstKey = null)
     {
         if (revisions.IsEmpty)
@@ -77,8 +80,11 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
         _last = chunk;
     }
 
-    /// <summary>Moves the first pairs into a set of their own. The caller must be inside <see cref="StateHold.Enter"/>.</summary>
-    /// <param name="maxSize">In bytes. The pair that exceeds it is the last one.</param>
+    /// <summary>
+    /// Removes the first pairs, at most <paramref name="maxCount"/>, and returns them as a new object. The caller must be inside
+    /// <see cref="StateHold.Enter"/>.
+    /// </summary>
+    /// <param name="maxSize">The size in bytes after which no more pairs are taken. The last pair may exceed it.</param>
     public ResponseRows SplitOff(long maxCount, long maxSize)
     {
         var taken = new ResponseRows(read, keysOnly) { _first = _first, _skipped = _skipped };
@@ -87,8 +93,8 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
             bool fits = _skipped == 0 && taken.Count + chunk.Count <= maxCount && taken.Size + chunk.Size <= maxSize;
             if (!fits && _skipped == 0 && taken.Count >= RangeScan.Batch)
             {
-                // The set is large enough, so end it at the boundary of a chunk. Taking a part of the next chunk would mean
-                // loading its rows to measure them.
+                // The next chunk does not fit whole, and enough pairs were taken, so stop at the boundary between the chunks.
+                // Taking a part of the next chunk would mean loading its rows to measure them.
                 break;
             }
 

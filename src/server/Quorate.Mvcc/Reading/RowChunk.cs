@@ -27,20 +27,23 @@ internal sealed class RowChunk
     /// </summary>
     public int BuiltBytes { get; init; }
 
-    /// <summary>The following rows of the response.</summary>
+    /// <summary>The next chunk of the response; null for the last one.</summary>
     public RowChunk? Next { get; set; }
 
     /// <summary>The rows in the present view of their <see cref="ReadStateHold"/>; null if they have to be looked up.</summary>
     public Row[]? Rows { get; set; }
 
-    /// <summary>The next of the chunks whose rows the read has kept.</summary>
+    /// <summary>
+    /// The next chunk in the list of those whose rows <c>ReadStateHold.Keep</c> has kept. The list lets the read drop all these
+    /// rows when it leaves its view of the database.
+    /// </summary>
     public RowChunk? NextKept { get; set; }
 
     /// <summary>
     /// Returns the revisions of the rows. Unless the chunk stores them, it finds them by walking the index from <c>FirstKey</c>
     /// on.
     /// </summary>
-    /// <param name="keys">Receives the keys, if the rows are those of consecutive ones.</param>
+    /// <param name="keys">If not null, it receives the key of each row, but only when the index is walked.</param>
     public Revision[] RevisionsIn(KeyIndexView index, KeyEntry[]? keys)
     {
         if (Revisions is not null)

@@ -2,9 +2,11 @@ using Quorate.Mvcc.Backing;
 
 namespace Quorate.Mvcc.Reading;
 
-/// <summary>A place in the rows of a range. A copy of it remembers the place.</summary>
-/// <param name="skipped">The rows of the first chunk that lie before the place.</param>
-/// <param name="count">The number of rows from there on.</param>
+/// <summary>
+/// A cursor over the rows of a range response. It is a struct, so a copy stays where it is when the original moves on.
+/// </summary>
+/// <param name="skipped">The number of rows at the start of the first chunk that the cursor skips.</param>
+/// <param name="count">The number of rows that the cursor visits.</param>
 internal struct RowCursor(ReadStateHold read, RowChunk? first, int skipped, long count)
 {
     /// <summary>

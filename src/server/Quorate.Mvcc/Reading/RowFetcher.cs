@@ -22,8 +22,8 @@ internal static class RowFetcher
             : throw new Storage.StorageException($"bucket key has no row of revision {revision.Main}_{revision.Sub}");
 
     /// <summary>
-    /// Returns the rows in the order of the revisions. It looks them up in the order of the database, because neighbouring rows
-    /// are found quickly.
+    /// Returns the rows in the order of the revisions. Where the view allows it, it looks them up in ascending order of revision,
+    /// as the database stores them, because neighbouring rows are found quickly.
     /// </summary>
     /// <exception cref="Storage.StorageException">The database lacks a row.</exception>
     public static Row[] Fetch(BackendView view, ReadOnlySpan<Revision> revisions)

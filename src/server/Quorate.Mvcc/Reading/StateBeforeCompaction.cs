@@ -9,7 +9,9 @@ namespace Quorate.Mvcc.Reading;
 /// values although those are compacted. Correctness does not depend on it: etcd omits such values too (spec 02 §7). It is
 /// thread-safe.
 /// </summary>
-/// <param name="isDispatched">Returns whether all compacted events are on their way to the watchers.</param>
+/// <param name="isDispatched">
+/// Returns whether <c>WatchHub</c> has passed on the events of all revisions up to that of the compaction.
+/// </param>
 internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatched) : StateHold
 {
     private StateView _view = view;
@@ -28,7 +30,10 @@ internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatc
         return revision >= _view.Compacted && revision <= _view.Revision && _view.Rows?.TryAcquire() == true ? _view : null;
     }
 
-    /// <summary>Ends the hold one check after the events were dispatched, which gives their senders time to begin.</summary>
+    /// <summary>
+    /// <c>StateReclaimer</c> calls this periodically. It ends the hold one call after the events were found to be dispatched,
+    /// which gives the streams that send them time to acquire the state.
+    /// </summary>
     public override bool Renew(in StateView newest)
     {
         if (_wasDispatched)

@@ -13,7 +13,7 @@ internal abstract class StateHold : IDisposable
     private StateReclaimer? _states;
     private Exception? _failure;
 
-    /// <summary>Raised on another thread when the hold was ended from outside.</summary>
+    /// <summary>Raised when <see cref="Fail"/> has ended the hold, on the thread that called it.</summary>
     public event Action? Failed;
 
     /// <summary>A short description of the reader, such as "hash" or "response", for log messages.</summary>
@@ -26,21 +26,27 @@ internal abstract class StateHold : IDisposable
     public bool IsForPeer { get; init; }
 
     /// <summary>
-    /// Whether the holder has made no progress for so long that it will probably never continue. Holds for watchers override
-    /// this, because watchers often pause and continue.
+    /// Whether the holder has made no progress for so long that it will probably never continue. The holds of
+    /// <c>CompactedHistory</c> never count as abandoned, because lagging watchers often pause and continue.
     /// </summary>
     public virtual bool IsAbandoned => Idle > StateReclaimer.AbandonedAfter;
 
     /// <summary>The time since the last progress. <see cref="StateReclaimer"/> counts it up.</summary>
     public TimeSpan Idle { get; set; }
 
-    /// <summary>For how long the state has not been the newest. <see cref="StateReclaimer"/> counts it up.</summary>
+    /// <summary>
+    /// For how long the hold has kept a state that is not the newest. <see cref="StateReclaimer"/> counts it up, and resets it
+    /// when the hold keeps nothing old.
+    /// </summary>
     public TimeSpan Age { get; set; }
 
     /// <summary>The read transaction that keeps pages of the database from being reused; null once the hold has ended.</summary>
     public abstract BoltReadTransaction? Pages { get; }
 
-    /// <summary>The views of the index and of the batches that the hold keeps in memory; null if it keeps none.</summary>
+    /// <summary>
+    /// What the hold keeps in memory: a view of the key index, if any, and a view of the database with the batches of writes that
+    /// were uncommitted when it was taken. It is null if the hold keeps neither.
+    /// </summary>
     public virtual (KeyIndexView? Index, BackendView View)? Memory => null;
 
     protected Lock Gate { get; } = new();
@@ -77,14 +83,16 @@ internal abstract class StateHold : IDisposable
 
     /// <summary>
     /// Moves the hold to the newest state if that still has what the holder needs. Returns true if the hold keeps nothing old
-    /// afterwards.
+    /// afterwards. By default a hold cannot move, so this only checks whether its pages are old.
     /// </summary>
     public virtual bool Renew(in StateView newest) => !HasOldPages(newest);
 
     public bool HasOldPages(in StateView newest) => Pages is { } own
         && (own.Database != newest.Rows.Committed.Database || own.TransactionId < newest.Rows.Committed.TransactionId);
 
-    /// <summary>Ends the hold from outside. Returns false if it had ended already.</summary>
+    /// <summary>
+    /// Ends the hold, so that its holder gets this error at the next use. Returns false if it had ended already.
+    /// </summary>
     public bool Fail(Exception error)
     {
         if (!TryEnd(error))

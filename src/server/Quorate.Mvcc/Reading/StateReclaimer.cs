@@ -10,21 +10,22 @@ namespace Quorate.Mvcc.Reading;
 /// Limits the disk space and memory that long reads keep in use by holding an old state of the store. The same rule applies to
 /// responses, watchers, hashes and snapshots. Four times a second, each <c>StateHold</c> moves to the newest state if it can. The
 /// others may stay for any time, as long as the pages and the memory that only they keep are within the limits. Beyond the
-/// limits, holds are ended: stalled ones first, then the oldest. It is thread-safe.
+/// limits, holds are ended: abandoned ones first, then those of clients before those of peers, and among these the stalled and
+/// the oldest first. It is thread-safe.
 /// </summary>
 internal sealed class StateReclaimer(Func<StateView> beginRead)
 {
     /// <summary>
-    /// A hold that has made no progress for this long counts as abandoned. It is ended as soon as old states exceed a
-    /// thirty-second of a limit.
+    /// A hold that has made no progress for this long counts as abandoned. If it keeps an old state, it is ended as soon as all
+    /// old states together exceed 1/32 of <see cref="PageLimit"/> or <see cref="MemoryLimit"/>.
     /// </summary>
     public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
 
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// A hold that has made no progress for this long counts as stalled. It is ended as soon as old states exceed half of a
-    /// limit.
+    /// A hold that has made no progress for this long counts as stalled. If it keeps an old state, it is ended as soon as all old
+    /// states together exceed half of <see cref="PageLimit"/> or <see cref="MemoryLimit"/>.
     /// </summary>
     private static readonly TimeSpan s_stalledAfter = TimeSpan.FromSeconds(2);
 
@@ -52,8 +53,8 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     public long MemorySize { get; private set; }
 
     /// <summary>
-    /// The state from just before the last compaction, for the previous values of events; null if none was kept. Only the applier
-    /// sets it.
+    /// The state from just before a compaction, for the previous values of events; null if none was ever kept. It stays here
+    /// after its hold has ended, and not every compaction replaces it. Only the applier sets it.
     /// </summary>
     public StateBeforeCompaction? BeforeCompaction { get; private set; }
 
@@ -149,7 +150,8 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
         List<StateHold> holds;
         lock (_gate)
         {
-            // Take the holds before the newest state, so that none of them is newer.
+            // Copy the list before beginRead returns the newest state below. A hold that is added later may have a still newer
+            // state, and Renew must not move it back.
             holds = [.. _holds];
             _isChecking = holds.Count > 0;
         }
@@ -196,7 +198,7 @@ internal sealed class StateReclaimer(Func<StateView> beginRead)
     {
         long whole = old.Count > 0 ? limitOf() : 0, cost = costOf(old);
 
-        // Holders of the same state end together, because the state costs the same until the last has left.
+        // Holds of the same state and the same rank end together, because a state is freed only when its last hold ends.
         foreach (var group in old
             .GroupBy(hold => (hold.IsAbandoned, hold.IsForPeer, IsStalled: hold.Idle > s_stalledAfter,
                 hold.Age, State: hold.Pages?.TransactionId))

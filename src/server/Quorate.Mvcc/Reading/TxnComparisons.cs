@@ -6,7 +6,9 @@ using CompareTarget = Quorate.Protocol.Compare.Types.CompareTarget;
 
 namespace Quorate.Mvcc.Reading;
 
-/// <summary>The comparisons of transactions (spec 02 §5). One holds if it holds for each key of its range.</summary>
+/// <summary>
+/// The comparisons of transactions (spec 02 §5). A comparison is true if it is true for each existing key in its range.
+/// </summary>
 internal static class TxnComparisons
 {
     /// <summary>Returns the entries of the index that a comparison covers, including those of deleted keys.</summary>
@@ -20,7 +22,10 @@ internal static class TxnComparisons
         return index.Range(compare.Key.ToByteArray(), compare.RangeEnd.Span is [0] ? null : compare.RangeEnd.ToByteArray());
     }
 
-    /// <summary>The result if no key exists. Every comparison of a value is false then, even "not equal".</summary>
+    /// <summary>
+    /// The result of a comparison whose range has no key. Every comparison of a value is false then, even "not equal". The
+    /// version, the revisions and the lease count as 0.
+    /// </summary>
     public static bool HoldsWithoutKey(Compare compare) => compare.Target != CompareTarget.Value && Holds(compare, default);
 
     public static bool Holds(Compare compare, RowParts row)

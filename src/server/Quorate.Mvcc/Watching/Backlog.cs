@@ -14,8 +14,9 @@ namespace Quorate.Mvcc.Watching;
 /// passed a watcher that needs the added revisions, and that watcher would miss them.
 /// </para>
 /// <para>
-/// The methods that add work return true if the feed was idle. The caller must then call <see cref="CallerWatchFeed.Run"/>. Only
-/// one caller gets true until <c>Take</c> finds the queue empty, so work is neither run twice nor left waiting.
+/// The methods that add work return true if the feed was idle. The thread that gets true must call
+/// <see cref="CallerWatchFeed.Run"/>. No other thread gets true until <c>Take</c> finds the queue empty, so work is neither run
+/// twice nor left waiting.
 /// </para>
 /// </remarks>
 internal sealed class Backlog(CallerWatchFeed feed, Account account)
@@ -49,16 +50,17 @@ internal sealed class Backlog(CallerWatchFeed feed, Account account)
     }
 
     /// <summary>
-    /// Queues the delivery of one revision's events to a group of watchers. If the backlog is full or ends with a gap, it records
-    /// the revision as a gap instead, and the watchers read it from the store.
+    /// Queues the delivery of one revision's events to a group of watchers. If the backlog ends with a gap, or has no room for
+    /// another revision, it records the revision as a gap instead, and the watchers read it from the store. Returns true if the
+    /// feed was idle, and must be run.
     /// </summary>
     public bool AddEvents(WatchGroup group, EventList events)
     {
         long revision = events[0].Revision;
         lock (_lock)
         {
-            // The size of the new events is not part of this check. All feeds share them, and a feed with an empty backlog must
-            // be able to accept a revision of any size.
+            // Only the events that are already queued count towards the limit. All feeds share the new events, and a feed with an
+            // empty backlog must be able to accept a revision of any size.
             bool isFull = _bytes > Math.Min(MaxBytes, account.Budget.Limit / 8);
             if (_gap is not null || (revision != _revision && (isFull || !_memory.TryGrowTo(_bytes))))
             {
@@ -71,7 +73,8 @@ internal sealed class Backlog(CallerWatchFeed feed, Account account)
     }
 
     /// <summary>
-    /// Notes that the feed does not get the events of some revisions, so that its watchers read them from the store.
+    /// Notes that the feed does not get the events of these revisions, both ends included, so that its watchers read them from
+    /// the store. Returns true if the feed was idle, and must be run.
     /// </summary>
     public bool AddGap(long from, long through)
     {

@@ -43,7 +43,10 @@ internal sealed class CallerWatchFeed
     private readonly BudgetedByteCounter _watcherMemory;
     private IEnumerator<int>? _work;
 
-    /// <summary>The revision that the feed has reached in its backlog. All earlier revisions have been handled.</summary>
+    /// <summary>
+    /// The revision of the events, or the first revision of the gap, that the feed last began to handle. The backlog has no
+    /// earlier revision left.
+    /// </summary>
     private long _reached;
     private long _created;
     private int _watchers;
@@ -110,7 +113,8 @@ internal sealed class CallerWatchFeed
 
     /// <summary>
     /// Whether a watcher may still have to read a revision from the store that is at least <paramref name="first"/> and below
-    /// <paramref name="end"/>. Waiting work counts too, because it can make a synced watcher fall behind.
+    /// <paramref name="end"/>. Work in the backlog counts too, unless the feed has already reached that end, because it can make
+    /// a synced watcher fall behind.
     /// </summary>
     public bool MayRead(long first, long end)
     {
@@ -121,8 +125,8 @@ internal sealed class CallerWatchFeed
     }
 
     /// <summary>
-    /// Processes the backlog. Only the caller for which the backlog has reported an idle feed may call this, and it must hold no
-    /// lock.
+    /// Processes the backlog. Only the thread that got true from one of the backlog's methods for adding work may call this, and
+    /// it must hold no lock.
     /// </summary>
     public void Run()
     {
@@ -148,12 +152,15 @@ internal sealed class CallerWatchFeed
         }
     }
 
-    /// <summary>Returns a unique number for a new watcher. The caller must hold the lock, as for all following methods.</summary>
+    /// <summary>
+    /// Returns a unique number for a new watcher. The feed's lock must be held, as for the following public methods that handle
+    /// watchers.
+    /// </summary>
     public long NextNumber() => ++_created;
 
     /// <summary>
-    /// Adds a new watcher; returns false if there is no memory for it. Like a new stream, it must leave some of the budget free
-    /// for short calls.
+    /// Adds a new watcher; returns false if there is no memory for it. Like a new stream, a watcher must leave
+    /// <c>StreamHeadroom</c> of the budget free for short calls.
     /// </summary>
     public bool TryAdd(Watcher watcher)
     {
@@ -178,7 +185,8 @@ internal sealed class CallerWatchFeed
     }
 
     /// <summary>
-    /// Marks a watcher as synced if it has received everything so far. Otherwise lets it catch up from the store.
+    /// Marks a watcher as synced if it needs no revision that the hub has already dispatched. Any other watcher goes to
+    /// <c>CatchUp</c>, which reads its events from the store, or cancels it if it starts at a compacted revision.
     /// </summary>
     /// <remarks>
     /// The watcher is already registered with the hub, and the hub advances <c>Dispatched</c> before it passes a revision to any
@@ -215,8 +223,8 @@ internal sealed class CallerWatchFeed
     /// <summary>The steps that queue the events of one revision for the synced watchers of a group.</summary>
     public IEnumerator<int> Deliver(WatchGroup group, EventList events)
     {
-        // Report a cost before doing anything. For a large revision this ends the step, so that the filtering runs in a turn of
-        // the caller and not on the hub's thread.
+        // Report a cost before doing anything. For a large revision it reaches StepCost and ends the step, so that the events are
+        // filtered in a turn that the fair scheduler gives to this feed, and not on the hub's thread.
         yield return events.Count / 16;
 
         // Watchers may join and leave the group between steps. Leaving moves the last watcher to the free index, so a loop from
@@ -296,8 +304,8 @@ internal sealed class CallerWatchFeed
     }
 
     /// <summary>
-    /// Runs one step on this thread, and returns true if that has emptied the backlog. It gives up if the lock is not free at
-    /// once, because this thread also serves other callers.
+    /// Runs one step on this thread, and returns true if that has emptied the backlog. It returns false if the lock is still
+    /// taken after a short spin, because this thread also serves other callers.
     /// </summary>
     private bool TryFinishAtOnce()
     {

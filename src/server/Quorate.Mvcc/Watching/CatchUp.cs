@@ -18,7 +18,10 @@ internal sealed class CatchUp(CallerWatchFeed feed)
 {
     private const int MaxWatchers = 512;
 
-    /// <summary>The limit in bytes for the events that one step sends. When memory is short, a sixteenth of it applies.</summary>
+    /// <summary>
+    /// A step reads no further revision once it has this many bytes of events to send. While at least half of the memory budget
+    /// is in use, the limit is a sixteenth of this.
+    /// </summary>
     private const int MaxBytes = 1024 * 1024;
 
     /// <summary>
@@ -31,16 +34,17 @@ internal sealed class CatchUp(CallerWatchFeed feed)
     private static readonly TimeSpan s_maxWork = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
-    /// The length of a pause as a multiple of the work before it. It limits catching up to a quarter of the machine's processor
-    /// time, and to one processor.
+    /// The length of a pause as a multiple of the work before it. It limits the catching up of one caller to a quarter of the
+    /// machine's processor time. With four or more processors it is 0, because the steps run one at a time and so use at most one
+    /// processor.
     /// </summary>
     private static readonly double s_pauseShare = Math.Max(0, (4.0 / Environment.ProcessorCount) - 1);
 
     private readonly SortedSet<Watcher> _ready = new(LeastBehindFirst);
 
     /// <summary>
-    /// The watchers that the current step reads for. During the step they are neither in <c>_ready</c> nor in their stream's set
-    /// of lagging watchers.
+    /// The watchers that the current step reads for. Until the step has served it, such a watcher is neither in <c>_ready</c> nor
+    /// in its stream's set of lagging watchers.
     /// </summary>
     private List<Watcher> _reading = [];
     private (long From, long Bytes)? _shortfall;
@@ -51,7 +55,8 @@ internal sealed class CatchUp(CallerWatchFeed feed)
         one.Next != other.Next ? other.Next.CompareTo(one.Next) : one.Number.CompareTo(other.Number));
 
     /// <summary>
-    /// Adds a watcher that lags behind. The caller must hold the feed's lock, as for all methods except <see cref="StepAtOnce"/>.
+    /// Adds a watcher that lags behind. The caller must hold the feed's lock, as for all public methods except
+    /// <see cref="StepAtOnce"/>.
     /// </summary>
     public void Add(Watcher watcher)
     {
@@ -74,7 +79,10 @@ internal sealed class CatchUp(CallerWatchFeed feed)
         }
     }
 
-    /// <summary>Makes the lagging watchers of a stream ready for the next steps, if nothing is queued for its client.</summary>
+    /// <summary>
+    /// Moves up to <paramref name="most"/> lagging watchers of a stream to the set from which the next steps choose, if the
+    /// stream's output queue is drained. Starts the task that runs the steps if necessary.
+    /// </summary>
     public void MakeReady(WatchStream stream, int most = MaxWatchers)
     {
         for (int count = 0; count < most && stream.Queue.IsDrained && stream.Lagging.Min is { } watcher; count++)
@@ -141,8 +149,9 @@ internal sealed class CatchUp(CallerWatchFeed feed)
     }
 
     /// <summary>
-    /// Reads one batch of the history and delivers it, awaiting a turn between watchers. Returns null if no watcher was ready. It
-    /// returns only the cost and not the batch, so that the events can be collected during the following pause.
+    /// Reads one batch of the history and delivers it, awaiting a turn of the fair scheduler between watchers. Returns null if no
+    /// watcher was ready. It does not return the batch itself, so that its events can be garbage-collected during the following
+    /// pause.
     /// </summary>
     private async ValueTask<(TimeSpan Cost, bool WasRefused)?> StepAsync(Job job)
     {
@@ -175,7 +184,7 @@ internal sealed class CatchUp(CallerWatchFeed feed)
         return batch;
     }
 
-    /// <summary>Queues the events for the next watcher of a step. Returns false if all have been served.</summary>
+    /// <summary>Hands the batch's result to its next watcher. Returns false if no watcher was left.</summary>
     private bool DeliverNext(CatchUpBatch batch, bool isInTurn)
     {
         lock (feed.Lock)
@@ -192,8 +201,8 @@ internal sealed class CatchUp(CallerWatchFeed feed)
                 Deliver(taken.Watcher, taken.Next, batch);
             }
 
-            // If the step queued nothing for this stream, its client will not read, and so will not make further watchers ready.
-            // Do that here, in case the stream has more that lag.
+            // A stream's lagging watchers normally become ready when its client takes a response. If this step queued nothing for
+            // the stream, that will not happen, so make the next one ready here.
             MakeReady(taken.Watcher.Stream, 1);
             feed.IsInTurn = false;
             return true;

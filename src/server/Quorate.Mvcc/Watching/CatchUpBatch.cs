@@ -21,8 +21,9 @@ internal sealed class CatchUpBatch : IDisposable
     private const int MaxRows = 4 * MaxRevisions;
 
     /// <summary>
-    /// If a route has at most this many watchers, each row is tested against their ranges and filters, and skipped if none wants
-    /// it. With more watchers, all rows of the route are collected without that test.
+    /// If a <c>Route</c> (a watched key or prefix) has at most this many watchers in the batch, each row is tested against their
+    /// ranges and filters, and skipped if none wants it. With more watchers, all rows of the route are collected without that
+    /// test.
     /// </summary>
     private const int FewWatchers = 8;
 
@@ -33,11 +34,14 @@ internal sealed class CatchUpBatch : IDisposable
     private EventReservation? _memory;
     private long _from = long.MaxValue;
 
-    /// <summary>The last revision that can be read.</summary>
+    /// <summary>The newest revision in the view of the database from which this batch reads.</summary>
     private long _last;
 
     /// <summary>The caller must hold the lock of the watchers' feed.</summary>
-    /// <param name="maxBytes">The limit in bytes for what is sent. An event counts once for each watcher.</param>
+    /// <param name="maxBytes">
+    /// The batch reads no further revision once it has this many bytes to send. An event counts once for each watcher of its
+    /// route.
+    /// </param>
     public CatchUpBatch(List<Watcher> watchers, long maxBytes)
     {
         _maxBytes = maxBytes;
@@ -70,21 +74,25 @@ internal sealed class CatchUpBatch : IDisposable
     public long Compacted { get; private set; }
 
     /// <summary>
-    /// The first revision that can be read. It is that of the last compaction, or an earlier one if the rows come from
-    /// <see cref="CompactedHistory"/>.
+    /// The first revision that the batch can read; watchers that need an earlier one are cancelled as compacted. It is the
+    /// compaction revision of the view that is read (-1 if there was none), which may be an old view from
+    /// <see cref="CompactedHistory"/>. It is <c>Compacted + 1</c> if the events of a compacted revision do not fit into the heap.
     /// </summary>
     public long First { get; private set; }
 
-    /// <summary>The last revision that was read.</summary>
+    /// <summary>The last revision that the batch covers completely. A watcher that gets its events continues after it.</summary>
     public long Through { get; private set; }
 
     /// <summary>Why the store could not be read; null if it could.</summary>
     public Exception? Error { get; private set; }
 
-    /// <summary>The processor time for reading, and an estimate of that for sending.</summary>
+    /// <summary>The time that reading has taken, plus an estimate of the time that sending the events will take.</summary>
     public TimeSpan Cost { get; private set; }
 
-    /// <summary>Whether the memory budget had no room for the events of some watcher.</summary>
+    /// <summary>
+    /// Whether the memory budget had no room to read the first revision, or to queue the events for some watcher. <c>CatchUp</c>
+    /// then waits for memory before its next step.
+    /// </summary>
     public bool WasRefused { get; set; }
 
     /// <summary>Whether the memory budget had no room to read the first revision. The batch then has no events.</summary>
@@ -104,7 +112,8 @@ internal sealed class CatchUpBatch : IDisposable
     }
 
     /// <summary>
-    /// Gives up this batch's share in the reservation. The memory stays charged for as long as an output queue holds the events.
+    /// Ends this batch's hold on the memory that is reserved for its events. The memory stays charged for as long as an output
+    /// queue holds the events.
     /// </summary>
     public void Dispose()
     {
@@ -128,8 +137,8 @@ internal sealed class CatchUpBatch : IDisposable
             {
                 (BackendView rows, First, _last) = kept ?? (reading.Rows, reading.Compacted, reading.Revision);
 
-                // A compaction may have happened since BeginRead. The view that was kept for it is then newer than the reading,
-                // so report the higher revisions of the two.
+                // A compaction may have happened since BeginRead. The view that History has kept for it is then newer than the
+                // one from BeginRead, so take the higher value of the two for both revisions.
                 (Revision, Compacted) = (Math.Max(reading.Revision, _last), Math.Max(reading.Compacted, First));
                 long needed = shortfall?.From == _from && _from >= First ? shortfall.Value.Bytes : 0;
                 long bytes = Math.Min(ReserveAndCollect(hub, rows, reading.Root, account, needed), _maxBytes);
@@ -147,7 +156,7 @@ internal sealed class CatchUpBatch : IDisposable
         }
     }
 
-    /// <summary>Reserves memory and collects the events. Returns the number of bytes that will be sent.</summary>
+    /// <summary>Reserves memory and collects the events. Returns about how many bytes will be sent.</summary>
     /// <param name="size">The size in bytes of the first revision; 0 if it is not known.</param>
     private long ReserveAndCollect(WatchHub hub, BackendView store, KeyIndexView keys, Account account, long size)
     {
@@ -166,13 +175,13 @@ internal sealed class CatchUpBatch : IDisposable
 
         while (size > room)
         {
-            // The first revision alone is larger than the room. Release the reservation, and ask for the measured size.
+            // The first revision alone needs more than the reserved bytes. Release them, and ask for its measured size.
             Dispose();
             if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapPart.Calls))
             {
-                // The revision is compacted already, so the index may no longer have the keys that it deleted. Each event would
-                // then need a copy of its key, and the heap has no room for those. So treat the revision as unreadable, which
-                // cancels its watchers as compacted.
+                // That revision, Through + 1, is at or below the compaction, so the index may no longer have the keys that it
+                // deleted. Each event would then need a copy of its key, and the heap has no room for those. So treat the
+                // revision as unreadable, which cancels its watchers as compacted.
                 (First, Through) = (Compacted + 1, Compacted);
                 return 0;
             }
@@ -191,8 +200,9 @@ internal sealed class CatchUpBatch : IDisposable
     }
 
     /// <summary>
-    /// Collects as many revisions as fit into the room. If not even the first does, it only measures that one. Returns the bytes
-    /// that the events take in memory, and those that will be sent.
+    /// Collects whole revisions, up to the limits of a batch, while their events fit into <paramref name="room"/> bytes. Returns
+    /// the bytes that the events take in memory, and about how many will be sent. If not even the first revision with events
+    /// fits, it collects nothing, and returns the size that this revision needs.
     /// </summary>
     private (long Size, long Sent) Collect(SegmentIndexCache segments, BackendView store, KeyIndexView keys, long room)
     {

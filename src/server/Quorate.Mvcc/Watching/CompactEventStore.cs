@@ -8,7 +8,10 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 internal sealed class CompactEventStore : SharedEvents
 {
-    /// <summary>Each page is either a single <c>WatchEvent</c> or a <see cref="TombstoneList"/>.</summary>
+    /// <summary>
+    /// The events in order, in pieces called pages. Each page is either a single <c>WatchEvent</c> or a
+    /// <see cref="TombstoneList"/>.
+    /// </summary>
     private readonly List<object> _pages = [];
 
     /// <summary>The index of each page's first event.</summary>
@@ -31,8 +34,8 @@ internal sealed class CompactEventStore : SharedEvents
     /// Adds an event and returns its index. If another list has just added the same event, it returns the existing index.
     /// </summary>
     /// <param name="keys">
-    /// The index in which to find a deleted key, so that the page can refer to it. If the key is not there, the page keeps the
-    /// event's own copy of the key.
+    /// The key index in which to find a deleted key, so that the page can refer to it. If the key is not there, the page keeps
+    /// the event's own copy of the key.
     /// </param>
     public int Add(WatchEvent change, KeyIndexView? keys)
     {
@@ -59,7 +62,9 @@ internal sealed class CompactEventStore : SharedEvents
         return _count++;
     }
 
-    /// <summary>Frees the events of a revision at the end, after all lists have removed them.</summary>
+    /// <summary>
+    /// Removes the events of this revision if it is the last one stored. All lists must have removed them first.
+    /// </summary>
     public void RemoveRevision(long revision)
     {
         for (_last = null; _count > 0 && this[_count - 1].Revision == revision;)

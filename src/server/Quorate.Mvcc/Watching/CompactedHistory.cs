@@ -32,8 +32,8 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
     /// </summary>
     public (BackendView Rows, long First, long Last)? Find(long revision)
     {
-        // The watcher will need each of these states in turn, so record progress for all of them. Otherwise the later ones would
-        // count as stalled, and be ended first.
+        // A watcher that reads from this revision on will need each of these states in turn, so record progress for all of them.
+        // Otherwise the later ones would count as stalled, and be ended first.
         State[] ahead = Array.FindAll(_states, state => revision < state.Compaction);
         Array.ForEach(ahead, state => state.Touch());
         foreach (State state in ahead)
@@ -51,7 +51,8 @@ internal sealed class CompactedHistory(Keyspace keyspace, Func<long, long, bool>
 
     /// <summary>
     /// Whether some watcher can still use a state. That includes a watcher at an earlier revision, but only if the kept states
-    /// from there on form an unbroken chain. Otherwise the watcher is cancelled before it reaches this state.
+    /// from there on form an unbroken chain. If one of them has ended, the watcher is cancelled as compacted before it reaches
+    /// this state.
     /// </summary>
     private bool IsNeeded(State state)
     {

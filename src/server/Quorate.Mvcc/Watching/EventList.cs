@@ -6,9 +6,9 @@ namespace Quorate.Mvcc.Watching;
 /// <summary>Events in the order of their revisions, with their size. All watchers that want all of them share the list.</summary>
 /// <remarks>
 /// One small request can delete any number of keys, and all members apply it at the same time. An object for each event could
-/// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in compact
-/// <c>CompactEventStore</c>, which the lists of all watched ranges share, and the list records only which runs of them belong to
-/// it.
+/// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in a
+/// <c>CompactEventStore</c> (the "pages"), which the lists of all watched ranges share, and the list records only which runs of
+/// them belong to it.
 /// </remarks>
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
@@ -19,13 +19,17 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     private int _ownCount;
     private CompactEventStore? _pages;
 
-    /// <summary>Where each run of consecutive events begins, in this list and in the pages.</summary>
+    /// <summary>
+    /// For each run of this list's events that are consecutive in the shared <c>CompactEventStore</c>: the index of its first
+    /// event in this list, and in that store.
+    /// </summary>
     private List<(int Index, int InPages)>? _runs;
 
     public int Count { get; private set; }
 
     /// <summary>
-    /// The object for which the memory budget is charged: the shared pages if the list uses any, otherwise the list itself.
+    /// The object for which the memory budget is charged: the shared <c>CompactEventStore</c> if the list uses one, otherwise the
+    /// list itself.
     /// </summary>
     public SharedEvents Held => _pages ?? (SharedEvents)this;
 
@@ -44,10 +48,12 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         }
     }
 
-    /// <summary>Appends an event. The first events are stored in the list itself, and later ones in the shared pages.</summary>
+    /// <summary>
+    /// Appends an event. The first events are stored in the list itself, and later ones in <paramref name="pages"/>.
+    /// </summary>
     /// <param name="pages">
-    /// The pages that all lists of one revision or one read share. The caller passes the same variable for each list. It is null
-    /// until the first list needs pages.
+    /// The store that all lists of one revision, or of one read of the history, share. The caller passes the same variable for
+    /// each list. It is null until the first list needs it.
     /// </param>
     /// <param name="keys">The index in which deleted keys can be found, as for <see cref="CompactEventStore.Add"/>.</param>
     public void Append(WatchEvent change, ref CompactEventStore? pages, KeyIndexView? keys = null)
@@ -101,7 +107,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         return selected?.Count == Count ? this : selected;
     }
 
-    /// <summary>Removes the events of a revision from the end.</summary>
+    /// <summary>Removes the events of this revision if it is the last one in the list.</summary>
     public void RemoveRevision(long revision)
     {
         while (Count > 0 && this[^1] is var last && last.Revision == revision)

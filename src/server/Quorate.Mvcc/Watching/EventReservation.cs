@@ -36,7 +36,10 @@ internal sealed class EventReservation
         return memory._reservation.TryAdd(Math.Min(bytes, account.Budget.LargestQueue)) ? memory : null;
     }
 
-    /// <summary>Adds a holder, which must leave as often as it joins. Returns false if the memory is no longer counted.</summary>
+    /// <summary>
+    /// Adds a holder, which must leave as often as it joins. Returns false if the charge has already ended, because it was
+    /// evicted or its last holder has left.
+    /// </summary>
     public bool TryJoin(object holder)
     {
         lock (_lock)

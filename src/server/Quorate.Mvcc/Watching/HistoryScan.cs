@@ -11,7 +11,8 @@ namespace Quorate.Mvcc.Watching;
 /// share the work of scanning without waiting for each other, whenever and wherever they start.
 /// </summary>
 /// <param name="compacted">
-/// The revision of the last compaction. The store may lack rows up to it, so no segment is made for them.
+/// The revision up to which a compaction may have removed rows from <paramref name="store"/>. No segment is made for these rows,
+/// because it could be incomplete.
 /// </param>
 internal sealed class HistoryScan(SegmentIndexCache cache, BackendView store, long compacted, List<KeyRange> ranges,
     RowVisitor visit)
@@ -33,8 +34,9 @@ internal sealed class HistoryScan(SegmentIndexCache cache, BackendView store, lo
     private bool _isStopped;
 
     /// <summary>
-    /// Visits revisions until the visitor returns false, or until enough segments were searched for one step. Returns the last
-    /// revision that was covered, unless the visitor has stopped before it.
+    /// Visits the rows of the revisions from <paramref name="first"/> through <paramref name="last"/>. To keep the call short, it
+    /// ends at an earlier revision once it has made <c>MaxSearches</c> searches in segments. Returns the last revision that it
+    /// has covered. If the visitor has stopped the scan by returning false, the result may be later than that.
     /// </summary>
     public long Run(long first, long last)
     {
@@ -94,7 +96,10 @@ internal sealed class HistoryScan(SegmentIndexCache cache, BackendView store, lo
         cache.Add(_rows.Next, segment);
     }
 
-    /// <summary>Visits each row before an end. It stops earlier if the visitor does, or if the segment is full.</summary>
+    /// <summary>
+    /// Visits each remaining row before <paramref name="end"/>, and adds it to the segment if one is given. It stops earlier if
+    /// the visitor returns false or the segment is full.
+    /// </summary>
     private void Scan(Revision end, HistorySegmentIndex? segment = null)
     {
         end = Earlier(end, _rows.End);

@@ -45,7 +45,9 @@ internal sealed class HistorySegmentIndex(Revision start)
         return true;
     }
 
-    /// <summary>Sorts the rows, and keeps one copy of each key.</summary>
+    /// <summary>
+    /// Completes the segment, whose rows end before <paramref name="end"/>: sorts them by key, and keeps one copy of each key.
+    /// </summary>
     public void Seal(Revision end)
     {
         _entries.Sort((one, other) => KeyOf(one).SequenceCompareTo(KeyOf(other)));
@@ -66,8 +68,9 @@ internal sealed class HistorySegmentIndex(Revision start)
     }
 
     /// <summary>
-    /// Fills a list with the sorted revisions of each range's rows, and perhaps of a few more. Returns false if they are so
-    /// many that a scan is quicker.
+    /// Fills a list with the revisions of the rows in these key ranges, in ascending order. It may also get rows outside the
+    /// ranges, because keys are truncated and a range's end is included. Returns false if the rows are so many that a scan is
+    /// quicker.
     /// </summary>
     public bool TryFind(List<KeyRange> ranges, List<Revision> found)
     {

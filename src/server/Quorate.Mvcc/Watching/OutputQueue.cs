@@ -26,11 +26,16 @@ internal sealed class OutputQueue
     private readonly BudgetedByteCounter _memory;
     private readonly Queue<Entry> _outputs = [];
 
-    /// <summary>The events of the last response. The following responses with the same events take no memory for them.</summary>
+    /// <summary>
+    /// The events that were queued last; null once the queue was emptied. If the next response has the same list, as for another
+    /// watcher of the same key, its bytes are not counted again.
+    /// </summary>
     private EventList? _lastEvents;
     private TaskCompletionSource? _arrived;
 
-    /// <summary>The response that was taken last, until it is sent.</summary>
+    /// <summary>
+    /// The response that <c>Take</c> returned last. It counts as being sent until the next <c>Take</c> or <c>Close</c>.
+    /// </summary>
     private Entry _sending;
     private long _bytes;
 
@@ -46,14 +51,14 @@ internal sealed class OutputQueue
 
     public int Count => _outputs.Count;
 
-    /// <summary>The number of responses without events.</summary>
+    /// <summary>The number of waiting responses without events, such as confirmations and progress responses.</summary>
     public int AnswerCount { get; private set; }
 
     public int EventCount => _outputs.Sum(entry => entry.Output.Events.Count);
 
     /// <summary>
-    /// Whether the client has taken all responses, so that it is worth reading the history for it. After an eviction it is false
-    /// until the client reads again.
+    /// Whether the client has taken all responses, so that it is worth reading the history for it. It is false if the queue is
+    /// closed, and after an eviction until the next <see cref="Take"/>.
     /// </summary>
     public bool IsDrained => _outputs.Count == 0 && !_wasEvicted && !IsClosed;
 
@@ -105,7 +110,9 @@ internal sealed class OutputQueue
         }
     }
 
-    /// <summary>Adds a response without events that the client can do without, unless memory is short.</summary>
+    /// <summary>
+    /// Adds an optional response without events, such as a periodic progress response. It is dropped if memory is short.
+    /// </summary>
     public void OfferAnswer(WatchOutput answer)
     {
         if (!IsClosed && _memory.TryGrowTo(_ownBytes + Overhead))
@@ -114,7 +121,10 @@ internal sealed class OutputQueue
         }
     }
 
-    /// <summary>Removes the next response; returns null if there is none. The one before it must have been sent.</summary>
+    /// <summary>
+    /// Removes the next response; returns null if there is none. It stops counting the memory of the previous response, so that
+    /// one must have been sent.
+    /// </summary>
     public WatchOutput? Take()
     {
         EndSending();
@@ -169,7 +179,7 @@ internal sealed class OutputQueue
 
     /// <summary>
     /// Resumes the task that waits for a response. If this thread is in a turn of the fair scheduler, that task is scheduled as a
-    /// turn of the same caller. Otherwise a caller with many streams could flood the thread pool.
+    /// turn of the same caller. If these tasks went straight to the thread pool, a caller with many streams could flood it.
     /// </summary>
     public void Wake()
     {

@@ -4,8 +4,8 @@ using Quorate.Mvcc.Reading;
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The key-value pairs that events have replaced. Like the rows of a list, they are read from the database while the client
-/// receives them, so they take no memory, however many they are and however slow the client is.
+/// Reads the key-value pairs that events have replaced. Like the rows of a range response, they are read from the database while
+/// the client receives them, so they take no memory, however many they are and however slow the client is.
 /// </summary>
 internal sealed class PreviousValueReader : IDisposable
 {
@@ -33,12 +33,15 @@ internal sealed class PreviousValueReader : IDisposable
         _read.Register(keyspace.OldStates);
     }
 
-    /// <summary>Begins a short step. The results of <see cref="Of"/> are valid only during a step.</summary>
+    /// <summary>
+    /// Keeps the view of the database from being replaced or released until the scope is disposed, which must be soon. The
+    /// results of <see cref="Of"/> are valid only within that scope.
+    /// </summary>
     public Lock.Scope Enter() => _read.Enter();
 
     /// <summary>
-    /// Returns the encoded pair that an event has replaced; the same each time. It is empty if the key did not exist, or if that
-    /// revision was compacted before this object was created.
+    /// Returns the encoded pair that an event has replaced; the same each time. It is empty if the key did not exist, or if the
+    /// revision before the event was compacted before this object was created.
     /// </summary>
     /// <exception cref="EtcdException"><see cref="StateReclaimer"/> has ended the read.</exception>
     public ReadOnlySpan<byte> Of(WatchEvent change)

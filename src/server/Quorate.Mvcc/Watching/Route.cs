@@ -19,7 +19,7 @@ internal readonly record struct Route(byte[] Key, bool IsPrefix)
     /// keys share.
     /// </summary>
     /// <param name="isExact">
-    /// Whether every key of the route is in the range. If not, the route's events must be filtered for the watcher.
+    /// Whether every key of the route is in the range. If not, the route's events must be filtered for a watcher of the range.
     /// </param>
     public static Route Of(KeyRange range, out bool isExact)
     {

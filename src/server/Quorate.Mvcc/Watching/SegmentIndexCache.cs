@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Watching;
 /// After a restart, a whole fleet of clients resumes its watches, and most of the history concerns none of them. With segments,
 /// each caller looks up its ranges and fetches only its own rows.
 /// </remarks>
-/// <param name="limit">Returns the size in bytes from which it takes no more segments.</param>
+/// <param name="limit">Returns the size in bytes from which scans build no more segments for the cache.</param>
 internal sealed class SegmentIndexCache(Func<long> limit)
 {
     private readonly Lock _lock = new();
@@ -18,12 +18,15 @@ internal sealed class SegmentIndexCache(Func<long> limit)
     /// <summary>The segments, sorted by their first revision. Segments of concurrent scans may overlap.</summary>
     private readonly List<HistorySegmentIndex> _segments = [];
 
-    /// <summary>The highest revision that any scan has reached since the cache was cleared.</summary>
+    /// <summary>The exclusive end of the furthest rows that any scan has read since the cache was cleared.</summary>
     private Revision _scanned;
 
     public long Bytes { get; private set; }
 
-    /// <summary>Returns the segment that has a row, else the next one after it; null if there is none.</summary>
+    /// <summary>
+    /// Returns the last segment that starts at or before a row, if it covers that row. If not, returns the first segment that
+    /// starts after the row; null if there is none.
+    /// </summary>
     public HistorySegmentIndex? AtOrAfter(Revision row)
     {
         lock (_lock)
@@ -35,8 +38,8 @@ internal sealed class SegmentIndexCache(Func<long> limit)
     }
 
     /// <summary>
-    /// Whether a scan that starts at a row should build a segment. That is so only if the cache has room and some scan has passed
-    /// the row before. A single watcher reads each row only once, so it builds no segments.
+    /// Whether a scan that starts at a row should build a segment. That is so only if the cache has room and an earlier scan has
+    /// already come further than that row. A single watcher normally reads each row only once, so it builds no segments.
     /// </summary>
     public bool Wants(Revision row)
     {

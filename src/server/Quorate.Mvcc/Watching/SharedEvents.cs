@@ -5,7 +5,10 @@ namespace Quorate.Mvcc.Watching;
 /// <summary>Events that stay in memory together, and that the budget counts once for all queues that hold them.</summary>
 internal abstract class SharedEvents
 {
-    /// <summary>The approximate memory use in bytes, or more.</summary>
+    /// <summary>
+    /// The approximate memory use in bytes. It may be too high, because a <c>CompactEventStore</c> counts each event at its full
+    /// size, even one that it stores compactly or has removed.
+    /// </summary>
     public long Bytes { get; set; }
 
     /// <summary>

@@ -1,8 +1,8 @@
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>
-/// The watchers of one caller on one route. The list itself contains only the synced ones, and the lock of their feed guards it.
-/// The hub's lock guards the properties.
+/// The watchers of one caller on one <c>Route</c> (a watched key or prefix). The list itself contains only the synced ones, which
+/// get changes as they happen, and the lock of their feed guards it. The hub's lock guards the properties.
 /// </summary>
 internal sealed class WatchGroup(CallerWatchFeed feed) : List<Watcher>(1)
 {
@@ -11,7 +11,7 @@ internal sealed class WatchGroup(CallerWatchFeed feed) : List<Watcher>(1)
     /// <summary>The number of watchers, including those that are not synced.</summary>
     public int Members { get; set; }
 
-    /// <summary>The group of the next caller on the same route.</summary>
+    /// <summary>The group of the next caller that watches the same key or prefix; null for the last group.</summary>
     public WatchGroup? Following { get; set; }
 
     public WatchGroup? Preceding { get; set; }

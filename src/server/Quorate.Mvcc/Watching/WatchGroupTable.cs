@@ -11,7 +11,9 @@ internal sealed class WatchGroupTable
     /// <summary>All groups except the first of each route. Most routes have only one caller, and so need no entry here.</summary>
     private readonly Dictionary<(Route, CallerWatchFeed), WatchGroup> _others = [];
 
-    /// <summary>Fills the list with the first group of each route that a key belongs to.</summary>
+    /// <summary>
+    /// Fills the list with the first group of each route that matches a key: the key itself, or a prefix of it.
+    /// </summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> found) => _first.Find(key, found);
 
     /// <summary>

@@ -22,10 +22,10 @@ public sealed class WatchHub
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";
 
-    /// <summary>A route is busy if its callers and the queued revisions that change it both exceed this number.</summary>
+    /// <summary>A watched key or prefix is busy if its callers and its queued revisions both exceed this number.</summary>
     private const int BusyThreshold = 16;
 
-    /// <summary>Segments may take half of the memory for events. Each caller scans the history beyond them for itself.</summary>
+    /// <summary>Divides the heap's limit for events in two: half for the queue of changes, half for <c>Segments</c>.</summary>
     private const int EventMemoryDivisor = 2;
 
     /// <summary>
@@ -40,7 +40,7 @@ public sealed class WatchHub
     private readonly Keyspace _keyspace;
     private readonly Account _ownAccount;
 
-    /// <summary>Returns the limit in bytes for the queue of changes. The cache of segments has the same limit.</summary>
+    /// <summary>Returns the limit in bytes for the queue of changes. The cache <c>Segments</c> has the same limit.</summary>
     private readonly Func<long> _maxBytes;
 
     private readonly ChangeQueue _queue = new();
@@ -105,7 +105,7 @@ public sealed class WatchHub
     /// </summary>
     internal long Dispatched => Volatile.Read(ref _dispatched);
 
-    /// <summary>Whether changes after <see cref="Dispatched"/> are waiting. Health checks read it: it takes no lock.</summary>
+    /// <summary>Whether revisions wait in the queue. It takes no lock, so that health checks cannot block on it.</summary>
     internal bool HasUndispatched => !_queue.IsEmpty;
 
     internal CompactedHistory History { get; }
@@ -190,7 +190,7 @@ public sealed class WatchHub
         return feed.Open();
     }
 
-    /// <summary>Counts a closed stream, and forgets its feed if that was the last one.</summary>
+    /// <summary>Subtracts a closed stream from its feed's count, and forgets the feed if it has no stream left.</summary>
     internal void Release(CallerWatchFeed feed)
     {
         lock (_lock)
@@ -203,7 +203,7 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Makes a watcher a member of its group. Its feed gets the events of all revisions after <see cref="Dispatched"/>.
+    /// Registers a watcher under its <c>Route</c>, so that its feed gets its events of all revisions after <c>Dispatched</c>.
     /// </summary>
     internal void Register(Watcher watcher, CallerWatchFeed feed)
     {
@@ -225,9 +225,10 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Adds work to a feed's backlog behind all changes so far, exactly between two revisions. The caller must hold no lock.
+    /// Adds work to a feed's backlog behind all changes so far, exactly between two revisions. The caller must hold no lock. The
+    /// work is dropped if distributing has failed.
     /// </summary>
-    /// <param name="work">Gets the last revision whose events the feed has delivered when the work begins.</param>
+    /// <param name="work">Creates the work, given the last revision whose events precede it in the backlog.</param>
     internal void PostAfterChanges(CallerWatchFeed feed, Func<long, IEnumerator<int>> work)
     {
         Dispatch(_keyspace.Revision);
@@ -265,8 +266,8 @@ public sealed class WatchHub
     {
         lock (_lock)
         {
-            // Keep the old rows for watchers that are behind. A timer releases them later, so this is done only while the hub
-            // runs: otherwise it must not depend on other threads.
+            // Keep the old rows for watchers that are behind. A timer's thread releases them later, so do this only while
+            // RunAsync runs. Without RunAsync, as in the simulator, the hub must not depend on other threads.
             if (_isRunning && _watchers > 0)
             {
                 History.Keep(revision);
@@ -306,9 +307,9 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Marks a revision as dispatched without queueing it, if there are no watchers or its only change matches no route. That
-    /// saves waking a thread. The queue must be empty, or the revision would overtake others. The applier never waits for the
-    /// lock.
+    /// Marks a revision as dispatched without queueing it, and returns true, if there are no watchers or its only change matches
+    /// no watched key or prefix. That saves waking a thread. It returns false if the queue is not empty, because the revision
+    /// would overtake others, or if the lock is taken, because the applier should not wait for it.
     /// </summary>
     private bool SkipIfUnwatched(long revision, IReadOnlyList<Change> changes)
     {
@@ -333,7 +334,7 @@ public sealed class WatchHub
         }
     }
 
-    /// <summary>Returns the first group of each route that has a key. The next call reuses the list.</summary>
+    /// <summary>Returns the first group of each watched key or prefix that matches a key, in a list that is reused.</summary>
     private List<WatchGroup> RoutesOf(byte[] key)
     {
         _groups.Find(key, _found);
@@ -357,7 +358,7 @@ public sealed class WatchHub
         }
         catch (Exception error)
         {
-            // This may be the thread of a call, which would report the error only to its own client.
+            // Tell the supervisor, because this may be the thread of a request, whose error would reach only one client.
             Supervisor.Fail(TaskName, error);
             throw;
         }
@@ -389,8 +390,8 @@ public sealed class WatchHub
     }
 
     /// <summary>
-    /// Empties the queue when the hub cannot keep up. That happens if a route has both many callers and many changes. Each of its
-    /// callers gets one gap for all queued revisions, and reads them from the store. All others get their events as usual.
+    /// Empties the queue when the hub cannot keep up. Each caller that watches a busy key or prefix (see <c>BusyThreshold</c>)
+    /// gets a gap: a note that it must read all queued revisions from the store. All other callers get their events as usual.
     /// </summary>
     private void DispatchAllQueued(ChangeQueue.Item next, List<CallerWatchFeed> idle)
     {
@@ -422,7 +423,7 @@ public sealed class WatchHub
         queued.ForEach(item => Distribute(item.Revision, item.Changes, idle, new LeftOut(busy, behind)));
     }
 
-    /// <summary>Passes the events of a revision to the feeds, and collects those that had no work before.</summary>
+    /// <summary>Passes a revision's events to the feeds, and adds those that were idle to <c>idle</c>, to be run later.</summary>
     private void Distribute(long revision, IReadOnlyList<Change> changes, List<CallerWatchFeed> idle, LeftOut leftOut = default)
     {
         Dictionary<WatchGroup, EventList>? several = null;
@@ -474,9 +475,7 @@ public sealed class WatchHub
         }
     }
 
-    /// <summary>
-    /// Called after a snapshot has replaced the store. Each watcher keeps its position and catches up from the new store.
-    /// </summary>
+    /// <summary>Called after a snapshot has replaced the store. Each watcher catches up from the new store.</summary>
     private void OnReplaced()
     {
         List<CallerWatchFeed> idle;

@@ -16,7 +16,8 @@ public sealed class WatchStream : IDisposable
     internal const string ShortageText = "etcdserver: no memory for another watcher; cancel some watches or try again later";
 
     /// <summary>
-    /// When this many responses without events wait for the client, the stream takes no more requests until it reads.
+    /// When this many responses without events wait for the client, the stream takes no more requests until the client has read
+    /// half of them.
     /// </summary>
     internal const int MaxAnswers = 128;
 
@@ -47,8 +48,9 @@ public sealed class WatchStream : IDisposable
     internal ConnectionHeapBytes? Footprint { get; set; }
 
     /// <summary>
-    /// Whether a compaction also cancels a watch that has yet to read exactly the compacted revision. Old releases of etcd drop
-    /// the deletions of that revision (spec 05 §8), so their snapshots lack them.
+    /// Whether a watch is also cancelled as compacted if its next revision is exactly that of the compaction. Old releases of
+    /// etcd drop the deletions of that revision (spec 05 §8), so after a snapshot from one of them, the watch could miss a
+    /// deletion.
     /// </summary>
     internal bool NeedsEveryDeletion { get; set; }
 
@@ -64,7 +66,7 @@ public sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>The number of watches, including those that a compaction has cancelled.</summary>
+    /// <summary>The number of watches, including those that a compaction has ended, until the client cancels them too.</summary>
     public int Count
     {
         get
@@ -86,7 +88,8 @@ public sealed class WatchStream : IDisposable
     internal SortedSet<Watcher> Lagging { get; } = new(CatchUp.LeastBehindFirst);
 
     /// <summary>
-    /// Creates a watch and returns its id; returns null if it is refused. In both cases one response is queued (spec 02 §7.1).
+    /// Creates a watch and returns its id; returns null if it is refused. In both cases one response is queued (spec 02 §7.1). On
+    /// a closed stream, it returns null and queues nothing.
     /// </summary>
     public long? Create(WatchCreateRequest request)
     {
@@ -200,8 +203,8 @@ public sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Handles a progress request: queues a response with the revision up to which all events were sent. Queues none while a
-    /// watcher lags behind (spec 02 §7.5).
+    /// Handles a progress request: queues a response with the revision up to which all events were sent. Queues none if the
+    /// stream has no watcher, or if a watcher lags behind or starts further in the future (spec 02 §7.5).
     /// </summary>
     /// <remarks>
     /// The response promises that no event up to its revision will follow. A client may resume after that revision, so a response
@@ -220,8 +223,9 @@ public sealed class WatchStream : IDisposable
     }
 
     /// <summary>
-    /// Queues a periodic progress response for each watch that requested them and has sent nothing since the last call. Does
-    /// nothing while the client has not taken earlier responses.
+    /// Queues a periodic progress response for each watch that asked for them, is up to date, and has had no events since the
+    /// last call. Does nothing while the last call is still being processed, or while at least twice <c>MaxAnswers</c> responses
+    /// without events wait for the client.
     /// </summary>
     public void NotifyProgress()
     {
@@ -257,7 +261,9 @@ public sealed class WatchStream : IDisposable
         return null;
     }
 
-    /// <summary>Waits for the next response. Returns null when the stream is closed.</summary>
+    /// <summary>
+    /// Waits for the next response. Returns null if none is ready and the stream is closed or has stopped waiting.
+    /// </summary>
     public async ValueTask<WatchOutput?> ReadAsync(CancellationToken cancellation)
     {
         while (true)
@@ -323,7 +329,7 @@ public sealed class WatchStream : IDisposable
         }
     }
 
-    /// <summary>Makes the next read throw an error, for example because the history cannot be read for this stream.</summary>
+    /// <summary>Makes all further reads throw an error, for example because the history cannot be read for this stream.</summary>
     internal void Fail(Exception error)
     {
         lock (_feed.Lock)
@@ -361,7 +367,8 @@ public sealed class WatchStream : IDisposable
 
     private IEnumerator<int> AnswerProgress(long revision)
     {
-        // Report a cost first. With many watchers this ends the step, so the check runs in a turn of the caller.
+        // Report a cost first. With many watchers this ends the feed's current step, so that the check of all watchers below
+        // waits for a turn of the fair scheduler.
         yield return _watchers.Count / 16;
         if (_watchers.Count > 0 && Watchers.All(watcher => watcher.IsAt(revision)))
         {

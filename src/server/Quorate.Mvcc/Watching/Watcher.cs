@@ -46,13 +46,21 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     /// </summary>
     public int Place { get; set; }
 
-    /// <summary>Whether every key of the watcher's route is in its range, so that the keys of events need no check.</summary>
+    /// <summary>
+    /// Whether the key or prefix under which the watcher is registered (its <c>Route</c>) covers only keys of its range, so that
+    /// the keys of events need no check.
+    /// </summary>
     public bool IsExact { get; set; }
 
-    /// <summary>Whether events were sent since the last periodic progress response.</summary>
+    /// <summary>
+    /// Whether events were queued for the watcher since the last round of periodic progress responses. If so, the next round
+    /// skips it.
+    /// </summary>
     public bool WasActive { get; set; }
 
-    /// <summary>Whether it wants all events of its route, so that they need no filtering.</summary>
+    /// <summary>
+    /// Whether the watcher wants all events of the key or prefix that it is registered under, so that they need no filtering.
+    /// </summary>
     public bool WantsAll => IsExact && !SkipsPuts && !SkipsDeletes;
 
     /// <summary>

@@ -13,7 +13,8 @@ internal enum WatcherState : byte
     Synced,
 
     /// <summary>
-    /// The watcher was cancelled. If a compaction did that, its id stays in use until the client cancels it too.
+    /// The watcher gets no more events: it was cancelled, or its stream was closed or has failed. If a compaction has cancelled
+    /// it, its id stays in use until the client cancels it too.
     /// </summary>
     Ended,
 }

@@ -25,8 +25,8 @@ internal sealed class BudgetedResponseStream(Stream body, ResponseMemory memory,
             _left = count == _prefix.Length ? BinaryPrimitives.ReadUInt32BigEndian(_prefix.AsSpan(1)) : 0;
             memory.HasResponded |= _left > Math.Min(ResponseMemory.SmallSize, maxMessageSize);
 
-            // A message above the size limit is passed through, because gRPC refuses it as soon as it reads the length. So is a
-            // compressed one, which members never send to the proxy.
+            // Divert only large messages. One above maxMessageSize is passed through, because gRPC refuses it as soon as it reads
+            // the length. So is a compressed one (the first byte of its prefix is not 0), which members never send to the proxy.
             if (_left > ResponseMemory.SmallSize && _left <= maxMessageSize && _prefix[0] == 0)
             {
                 await memory.ReceiveAsync(body, (int)_left, cancellationToken).ConfigureAwait(false);

@@ -28,7 +28,10 @@ internal static class EncodedKvResponses
 
     public static bool Knows(Type? type) => s_fields.Keys.Any(field => field.Message == type);
 
-    /// <summary>Returns the response without anything but its header, which members write first.</summary>
+    /// <summary>
+    /// Returns an encoded response that has only the header of the given one. Members write the header as the first field; if it
+    /// is not there, the result is empty.
+    /// </summary>
     public static byte[] HeaderOf(ReadOnlySpan<byte> response) =>
         response is [HeaderTag, ..] ? response[..FirstField(response).End].ToArray() : [];
 

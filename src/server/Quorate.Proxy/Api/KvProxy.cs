@@ -17,7 +17,8 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
         string caller = Upstream.CallerOf(context);
         if (request.Serializable && cache.Find(caller, request) is { } known && known.Header.Revision >= _order.Minimum)
         {
-            // The cached response is encoded anew for each client, so the call must be admitted for that much memory.
+            // The cached response is encoded anew for each client, so the call must first wait for that much memory. Touching its
+            // admission ticket as the client receives data keeps the call from counting as stalled.
             if (context is GrpcCall call)
             {
                 call.Progressed += call.Stream.TouchTicket;
@@ -37,8 +38,8 @@ internal sealed class KvProxy(Upstream upstream, RangeCache cache) : KV.KVBase
     public override Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream,
         ServerCallContext context)
     {
-        // A streamed read whose revision turns out too old cannot be repeated, because a part of it was forwarded already. So if
-        // reads must never go backwards, it is made linearizable.
+        // With --experimental-serializable-ordering, a read whose revision turns out too old is repeated. A streamed read cannot
+        // be repeated, because a part of it was forwarded already, so with that flag it is made linearizable.
         request.Serializable &= !_order.IsEnabled;
         return upstream.StreamAsync(context, responseStream,
             (calls, options) => new KV.KVClient(calls).RangeStream(request, options),

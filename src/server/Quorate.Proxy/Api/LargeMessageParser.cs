@@ -12,12 +12,15 @@ namespace Quorate.Proxy.Api;
 internal sealed class LargeMessageParser : Interceptor
 {
     /// <summary>
-    /// The adapted copy of each method. The copies are cached, because a gRPC channel keeps every method object that it has seen,
-    /// so a new one for each call would leak.
+    /// For each gRPC method, a copy whose parser reads the real message in place of <see cref="Placeholder"/>. The copies are
+    /// cached, because a gRPC channel keeps every method object that it has seen, so a new one for each call would leak.
     /// </summary>
     private readonly ConcurrentDictionary<IMethod, IMethod> _methods = [];
 
-    /// <summary>What gRPC reads in place of a large message: a prefix and one byte, which is never a valid message.</summary>
+    /// <summary>
+    /// What gRPC reads in place of a large message: gRPC's five-byte prefix and a body of one byte. No valid protobuf message is
+    /// one byte long, so the parser recognizes it by its length.
+    /// </summary>
     public static ReadOnlyMemory<byte> Placeholder { get; } = new byte[] { 0, 0, 0, 0, 1, 0 };
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(TRequest request,

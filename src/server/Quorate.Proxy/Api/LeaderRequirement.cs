@@ -21,7 +21,7 @@ internal sealed class LeaderRequirement(EtcdClient client, Supervisor supervisor
 
     private readonly LeaderLossNotifier _loss = new(() => HasLeaderAsync(client), s_pause, TimeProvider.System, supervisor);
 
-    /// <summary>Whether a client requires a leader with these headers.</summary>
+    /// <summary>Whether these request headers ask that the call fail when the cluster has no leader.</summary>
     public static bool IsRequiredBy(Metadata headers) => headers.GetValue(Header) == "true";
 
     /// <summary>Serves a stream until it ends, or until the leader is lost if the client requires one.</summary>
@@ -47,8 +47,9 @@ internal sealed class LeaderRequirement(EtcdClient client, Supervisor supervisor
     }
 
     /// <summary>
-    /// Whether a member knows a leader. A member without a leader reports that before any other error, so all other errors mean
-    /// that there is one.
+    /// Asks a member whether it knows a leader, with a call that requires one. A member without a leader answers UNAVAILABLE
+    /// before it checks anything else. So that code, or no answer in time, counts as no leader, and any other error means that
+    /// there is one.
     /// </summary>
     private static async Task<bool> HasLeaderAsync(EtcdClient client)
     {

@@ -19,10 +19,15 @@ internal sealed class MonotonicReads(EtcdClient client)
 
     public bool IsEnabled { get; } = client.Options.NeverReadsBackwards;
 
-    /// <summary>The lowest revision that a serializable read may return if it begins now.</summary>
+    /// <summary>
+    /// The lowest revision that a serializable read may return if it begins now; always 0 unless <see cref="IsEnabled"/>.
+    /// </summary>
     public long Minimum => Volatile.Read(ref _revision);
 
-    /// <summary>Records the revision of an answer. Call it before the answer is sent to the client.</summary>
+    /// <summary>
+    /// Raises <see cref="Minimum"/> to the revision of an answer, if the ordering is enabled. Call it before the answer is sent,
+    /// so that the client's next read cannot be older.
+    /// </summary>
     public void Record(ResponseHeader? header)
     {
         if (IsEnabled && header?.Revision > Minimum)

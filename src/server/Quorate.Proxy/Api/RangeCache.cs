@@ -12,8 +12,8 @@ namespace Quorate.Proxy.Api;
 /// </summary>
 /// <remarks>
 /// A read and a write can overlap, so that the read's old result arrives after the write has already removed the cached ones.
-/// Caching it then would hide the write from the very client that made it. So every removal increments <c>Mark</c>, and a result
-/// is cached only if <c>Mark</c> has not changed since its request was sent.
+/// Caching it then would hide the write from the very client that made it. So every write increments <c>Mark</c>, and a result is
+/// cached only if <c>Mark</c> has not changed since its request was sent.
 /// </remarks>
 internal sealed class RangeCache : IDisposable
 {
@@ -139,7 +139,7 @@ internal sealed class RangeCache : IDisposable
 
     public void Dispose() => _expiry.Dispose();
 
-    /// <summary>Removes results that are too old, and restarts the timer for the next one.</summary>
+    /// <summary>Removes the results that are too old, and sets the timer to the expiry of the oldest remaining one.</summary>
     private void Expire()
     {
         lock (_lock)

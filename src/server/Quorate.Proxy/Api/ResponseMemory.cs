@@ -7,9 +7,9 @@ namespace Quorate.Proxy.Api;
 
 /// <summary>
 /// Receives the large responses of one call from a member, within the memory budget. If the budget has room, a response is
-/// received whole, so that the call can still be retried at another member. Otherwise it is relayed to the client piece by piece
-/// or, if the proxy has to inspect or change it, it waits for room. Meanwhile HTTP/2's flow control keeps the rest of it at the
-/// member.
+/// received whole, so that the call can still be retried at another member. Without room, it is relayed to the client piece by
+/// piece or, if the proxy has to inspect or change it, it waits for room. Meanwhile HTTP/2's flow control keeps the rest of it at
+/// the member.
 /// </summary>
 internal sealed class ResponseMemory : IDisposable
 {
@@ -39,7 +39,9 @@ internal sealed class ResponseMemory : IDisposable
     private byte[]? _received;
     private ArrayBody? _encoded;
 
-    /// <param name="call">The call that gets the responses; null for a watch, which can be reopened at any time.</param>
+    /// <param name="call">
+    /// The client's gRPC call that gets the responses; null if there is none, as for a watch, which can be reopened at any time.
+    /// </param>
     public ResponseMemory(Account account, CancellationToken cancellation, GrpcCall? call = null)
     {
         (Account, _call) = (account, call);
@@ -82,12 +84,14 @@ internal sealed class ResponseMemory : IDisposable
     public ReadOnlyMemory<byte> Prefix { get; init; }
 
     /// <summary>
-    /// Whether the member has begun to send a large response. A write has then been applied, even if the call fails afterwards.
+    /// Whether the member has begun to send a response above <see cref="SmallSize"/> or above the limit for messages. If the call
+    /// is a write, it has then been applied, even if the call fails afterwards.
     /// </summary>
     public bool HasResponded { get; set; }
 
     /// <summary>
-    /// Whether a part of the current response has gone to the client. The call can then no longer be repeated at another member.
+    /// Whether the proxy has begun to relay the current response to the client. The call can then no longer be repeated at
+    /// another member.
     /// </summary>
     public bool IsRelayed { get; private set; }
 
@@ -106,7 +110,8 @@ internal sealed class ResponseMemory : IDisposable
         _call?.Stream.IsResumable = true;
 
         // A parsed response is in memory three times: as received, as a message, and as sent. Only a parsed response can be
-        // cached, so it is parsed if the budget has memory to spare, and otherwise stays encoded if its type allows that.
+        // cached, so it is parsed if the budget has memory to spare. Without spare memory, a key-value response stays encoded,
+        // and so is in memory only once.
         bool isSpare = _reservation.TryAddSpare(3L * size), staysEncoded = !isSpare && EncodedKvResponses.Knows(Type);
         long limit = Account.Budget.Limit, bytes = staysEncoded ? size : 3L * size;
         if (!isSpare && MayRelay && _call is not null && !TryReserveFree(bytes))
@@ -145,7 +150,8 @@ internal sealed class ResponseMemory : IDisposable
 
     /// <summary>
     /// Returns the encoded bytes that the client must get in place of the message that gRPC has parsed, which then has at most a
-    /// header. Returns null if that message is complete, and on any further call.
+    /// header. They are the whole response, or the last piece of a relayed one. Returns null if the parsed message is complete,
+    /// and on any further call.
     /// </summary>
     public IBody? TakeEncoded() => Interlocked.Exchange(ref _encoded, null);
 
@@ -167,9 +173,9 @@ internal sealed class ResponseMemory : IDisposable
     public byte[]? TakeReceived() => Interlocked.Exchange(ref _received, null);
 
     /// <summary>
-    /// Reserves memory for what the member can send while the proxy is not reading, until the result is disposed. It leaves room
-    /// in the budget for the events that are being sent to clients. If there is no room, the watch at the member is cancelled. It
-    /// is reopened later, so its client does not notice.
+    /// Reserves memory for what the member can send while the proxy is not reading, until the result is disposed. It leaves two
+    /// thirds of the budget's limit for queues free, for the events that are being sent to clients. If it cannot, the watch at
+    /// the member is cancelled. It is reopened later, so its client does not notice.
     /// </summary>
     public Reservation HoldWindow()
     {
@@ -182,7 +188,10 @@ internal sealed class ResponseMemory : IDisposable
         return window;
     }
 
-    /// <summary>Waits until there is room for this many bytes, unless the current response is counted already.</summary>
+    /// <summary>
+    /// Reserves this many bytes, and waits for room if necessary. Does nothing if memory is already reserved for the current
+    /// response.
+    /// </summary>
     public async Task ReserveAsync(long bytes, CancellationToken cancellation)
     {
         if (_reservation.Bytes > 0 || TryAdd())
@@ -190,7 +199,8 @@ internal sealed class ResponseMemory : IDisposable
             return;
         }
 
-        // A watch must reserve its window while it waits. An ordinary call has already done so when it was admitted.
+        // While this waits, the member can fill the stream's HTTP/2 window. A watch, which has no _call, must reserve that memory
+        // here. A client's call that may get a large response has reserved it when it was admitted.
         using Reservation? window = _call is null ? HoldWindow() : null;
         do
         {
@@ -204,7 +214,9 @@ internal sealed class ResponseMemory : IDisposable
         bool TryAdd() => _reservation.TryAdd(bytes, Account.Budget.StreamHeadroom);
     }
 
-    /// <summary>Gives the memory back, because the response has been passed on.</summary>
+    /// <summary>
+    /// Forgets the current response and frees its reservation, after it was passed on or before another one is received.
+    /// </summary>
     public void Release()
     {
         (IsRelayed, _encoded) = (false, null);

@@ -3,8 +3,8 @@ using System.Runtime.CompilerServices;
 namespace Quorate.Proxy.Api;
 
 /// <summary>
-/// The HTTP/2 windows of the proxy's streams to members, in bytes. A window is what a stream carries per round trip, and also
-/// what .NET buffers while the proxy does not read.
+/// The HTTP/2 windows of the proxy's streams to members, in bytes. A window is the most that a stream carries per round trip, and
+/// also the most that .NET buffers while the proxy does not read.
 /// </summary>
 internal static class StreamWindows
 {
@@ -31,7 +31,8 @@ internal static class StreamWindows
 
     /// <summary>
     /// Sets the initial window of a handler's streams. It writes a private field, because the public property refuses a value
-    /// above the process-wide limit that <c>LimitGrowth</c> sets.
+    /// above the process-wide limit that <c>LimitGrowth</c> sets. If this version of .NET lacks the field, the window is capped
+    /// at that limit.
     /// </summary>
     public static SocketsHttpHandler WithWindow(this SocketsHttpHandler handler, int window)
     {

@@ -29,7 +29,10 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     public EtcdClient Client => client;
 
     /// <param name="isRead">Whether the call has no side effects, so that it can be repeated at another member.</param>
-    /// <returns>The response; at most its header if <see cref="GrpcCall.EncodedResponse"/> is set.</returns>
+    /// <returns>
+    /// The response; at most its header if <see cref="GrpcCall.EncodedResponse"/> is set, because the client then gets those
+    /// bytes instead.
+    /// </returns>
     public async Task<T> CallAsync<T>(ServerCallContext context, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         bool isRead = false)
     {
@@ -89,7 +92,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     {
         Metadata headers = HeadersOf(context);
 
-        // A stream that observes an election can last forever and gets only small responses, so it reserves no memory in advance.
+        // The stream of Election.Observe, whose messages are LeaderResponse, can last forever and gets only small responses, so
+        // it reserves no memory in advance.
         bool isLarge = typeof(T) != typeof(LeaderResponse);
         if (isLarge && context is GrpcCall grpc)
         {
@@ -125,7 +129,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         {
             memory.AskForRetry();
 
-            // Return the member's error. The client library adds details that concern only the proxy.
+            // Pass on only the code, the message and the advice. The client library's other details concern only the proxy.
             throw ToClient(new Status(error.StatusCode, error.Status.Detail), CallFailure.AdviceOf(error));
         }
     }
@@ -138,8 +142,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
     /// <summary>
     /// Reads the responses of a streaming call. If the member has no leader and nothing was delivered yet, the call moves to the
-    /// next member. After the first response it fails instead, because a new call would repeat responses. The member is then
-    /// marked as degraded, so that the client's next attempt goes elsewhere.
+    /// next member. After the first response it fails instead, because a new call would repeat responses. In both cases the
+    /// member is marked as degraded, so that the client's next attempt goes elsewhere.
     /// </summary>
     private static async IAsyncEnumerable<T> ReadAllAsync<T>(EtcdClient members,
         Func<CallInvoker, CallOptions, AsyncServerStreamingCall<T>> call, [EnumeratorCancellation] CancellationToken cancellation)
@@ -174,7 +178,10 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
     }
 
-    /// <summary>Whether the response to a write may be large. Then the call must wait for admission before it is sent.</summary>
+    /// <summary>
+    /// Whether the response to a write may contain key-value pairs, and so may be large. Such a write is forwarded only when the
+    /// memory budget has admitted its call.
+    /// </summary>
     private static bool ReturnsPairs(object? write) =>
         write is TxnRequest or PutRequest { PrevKv: true } or DeleteRangeRequest { PrevKv: true };
 
@@ -191,7 +198,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
     private static RpcException ToClient(Status status, string? advice) => new(status, EtcdException.TrailersOf(advice));
 
-    /// <summary>Returns the headers of the client that the members need.</summary>
+    /// <summary>Returns those of the client's request headers that the proxy forwards to the members.</summary>
     public static Metadata HeadersOf(ServerCallContext context)
     {
         var headers = new Metadata();

@@ -13,8 +13,8 @@ namespace Quorate.Proxy.Api;
 internal sealed class WideWindowPool(EtcdClient client, Account account)
 {
     /// <summary>
-    /// The wide windows of lists and snapshots together get an eighth of the budget. One window of 4 MiB carries 80 MB/s at a
-    /// round trip of 50 ms.
+    /// All wide windows together get at most an eighth of the budget. One window of 4 MiB carries 80 MB/s at a round trip of 50
+    /// ms.
     /// </summary>
     private const int ListBudgetDivisor = 8;
 
@@ -30,7 +30,10 @@ internal sealed class WideWindowPool(EtcdClient client, Account account)
     /// </summary>
     public IDisposable? TryEnter(object? request) => TryReserve(AllowanceFor(request));
 
-    /// <summary>Like <c>TryEnter</c>, for a snapshot or a streamed range.</summary>
+    /// <summary>
+    /// Reserves memory for the wide window of a snapshot or a streamed range, until the result is disposed. Returns null if there
+    /// is no room.
+    /// </summary>
     public IDisposable? TryEnterStream() => TryReserve(ListAllowance);
 
     private Place? TryReserve(long allowance)
@@ -56,7 +59,7 @@ internal sealed class WideWindowPool(EtcdClient client, Account account)
 
     /// <summary>
     /// Returns how many bytes all wide windows together may take if this request is to get one. Reads of single keys get a lower
-    /// allowance, so that they leave room for reads of ranges.
+    /// allowance, so that they leave room for reads of ranges. It is 0 for a request that never gets a wide window.
     /// </summary>
     private long AllowanceFor(object? request) => request switch
     {

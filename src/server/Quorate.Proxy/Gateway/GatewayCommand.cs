@@ -83,7 +83,7 @@ internal static class GatewayCommand
         int colon = address.LastIndexOf(':');
         host = colon < 0 ? "" : address[..colon].Trim('[', ']');
 
-        // An invalid port is reported later, after the host was resolved, as in etcd.
+        // An invalid port is not an error here. PlaceAsync reports it, for an endpoint only after resolving its host, as in etcd.
         port = int.TryParse(address.AsSpan(colon + 1), out int number) ? number : NoPort;
         return colon >= 0;
     }

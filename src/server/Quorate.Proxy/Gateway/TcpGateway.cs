@@ -63,8 +63,8 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
                     Prepare(client);
                     Prepare(member);
 
-                    // Detect a member whose host has disappeared, by data that it does not acknowledge. Clients have no such
-                    // limit, because they may legitimately stop reading for longer.
+                    // Close the connection if the member acknowledges no data for this long, because its host has probably
+                    // disappeared. Clients have no such limit, because they may legitimately stop reading for longer.
                     BoundSockets.LimitSilence(member, s_memberSilence);
                     using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                     Task there = CopyAsync(client, member, ended.Token), back = CopyAsync(member, client, ended.Token);
@@ -81,7 +81,8 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
                 }
                 catch (Exception error) when (error is OperationCanceledException or OutOfMemoryException)
                 {
-                    // The gateway stops, or epoll has refused the socket. Neither is the member's fault, so it stays active.
+                    // The gateway stops, or epoll has refused the socket, which .NET reports as OutOfMemoryException. Neither is
+                    // the member's fault, so it stays active.
                     return;
                 }
             }
@@ -95,8 +96,8 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
     private static bool IsSocketFailure(Exception error) => error is SocketException or TimeoutException or OutOfMemoryException;
 
     /// <summary>
-    /// Enables TCP keepalive, so that both sides notice within about a minute if the other host has disappeared. Otherwise a side
-    /// that only receives would wait forever.
+    /// Disables Nagle's algorithm and enables TCP keepalive, so that the gateway notices within about a minute if the host at the
+    /// other end has disappeared. Without keepalive, an idle connection to such a host would stay open forever.
     /// </summary>
     private static void Prepare(Socket socket)
     {
