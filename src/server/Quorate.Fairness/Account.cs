@@ -4,8 +4,8 @@ namespace Quorate.Fairness;
 
 /// <summary>
 /// The share of one caller in the server's processor time and memory. A caller is identified by its user name, or failing that by
-/// its certificate, or failing that by its connection. All its calls share one account, so making more calls does not get it a
-/// larger share.
+/// its certificate, or failing that by its connection; while authentication is on, all callers with neither a name nor a
+/// certificate count as one. All of a caller's calls share one account, so making more calls does not get it a larger share.
 /// </summary>
 internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 {

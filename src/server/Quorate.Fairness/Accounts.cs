@@ -29,7 +29,10 @@ internal sealed class Accounts(FairScheduler scheduler, MemoryBudget budget)
     /// <summary>Creates an account that has no name, for a connection or for the server's own work.</summary>
     public Account Create() => new(scheduler, budget) { Supervisor = Supervisor };
 
-    /// <summary>Returns the account of a user or a certificate. The name must be verified.</summary>
+    /// <summary>
+    /// Returns the account of a user or a certificate. The name must have been authenticated, or a client could use up the share
+    /// of another.
+    /// </summary>
     public Account Of(string name)
     {
         if (_named.TryGetValue(name, out Account? account))

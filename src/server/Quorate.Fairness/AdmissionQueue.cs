@@ -1,9 +1,10 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Makes calls wait until there is room for the memory that they expect to need. The client that holds the least goes first, with
-/// its smallest call. In addition, the call that has waited longest is admitted without room, one such call at a time, so that
-/// even the largest call does not wait forever. It is thread-safe.
+/// Makes calls wait until there is room for the memory that they expect to need. Of the waiting calls, the one that needs the
+/// least free space goes first, which favours small calls and clients that hold little. In addition, the call that has waited
+/// longest is admitted without room, one such call at a time, so that even the largest call does not wait forever. It is
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// A ticket only controls when a call starts. The memory that the call really takes is counted separately, as it is taken. So if
@@ -22,8 +23,8 @@ internal sealed class AdmissionQueue
     private readonly Dictionary<PoolUsage, SortedSet<AdmissionTicket>> _byClient = [];
 
     /// <summary>
-    /// The last ticket that was granted although there was no room for it. The next such ticket is granted only when this one has
-    /// ended or stalled.
+    /// The last ticket that was granted without reserving room, because it had waited longest; null before the first. The next
+    /// such ticket is granted only when this one has ended or stalled.
     /// </summary>
     private AdmissionTicket? _overdraft;
 

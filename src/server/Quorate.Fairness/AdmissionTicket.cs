@@ -6,10 +6,13 @@ internal sealed class AdmissionTicket(AdmissionQueue queue, Reservation room, lo
 {
     private TaskCompletionSource? _granted;
 
-    /// <summary>The ticket's reservation in the pool of the admission queue. It is empty until the ticket is granted.</summary>
+    /// <summary>
+    /// The ticket's reservation in the pool of the admission queue. It is empty until the ticket is granted, and stays empty if
+    /// the ticket is granted without room because it has waited longest.
+    /// </summary>
     public Reservation Room => room;
 
-    /// <summary>The memory that the call expects to need.</summary>
+    /// <summary>The bytes of memory that the call expects to need.</summary>
     public long Bytes => bytes;
 
     public long Number => number;

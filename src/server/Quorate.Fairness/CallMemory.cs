@@ -1,12 +1,12 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// The memory that one call holds until its work ends: its state and its requests. A running call can no longer be
-/// refused, so this memory is not evicted by itself. Small amounts are counted without a lock. It is thread-safe.
+/// The memory that one call holds until its work ends: its state and its requests. The memory budget never evicts this memory,
+/// because a running call can no longer be refused. Small amounts are counted without a lock. It is thread-safe.
 /// </summary>
 internal class CallMemory(ConnectionCallMemory charges)
 {
-    /// <summary>A call that expects to need at most this many bytes never waits.</summary>
+    /// <summary>A call that expects to need at most this many bytes needs no admission ticket for them.</summary>
     public const int SmallSize = 2048;
 
     /// <summary>
@@ -35,13 +35,15 @@ internal class CallMemory(ConnectionCallMemory charges)
     public Caller Caller => charges.Caller;
 
     /// <summary>
-    /// The task that completes when the call's latest ticket is granted; null if the call has needed no ticket.
+    /// The task that completes when the call's latest admission ticket is granted or returned; null if the call has needed no
+    /// ticket.
     /// </summary>
     public Task? Admission { get; private set; }
 
     /// <summary>
-    /// Completes when the call may take this many bytes, or has ended. A small call needs no ticket, and an earlier ticket for at
-    /// least half as many bytes is enough. Only one flow of control may call it at a time.
+    /// Completes when the call may take this many bytes, or has ended. Up to <c>SmallSize</c> bytes need no new admission ticket,
+    /// and neither do up to twice the bytes of the ticket that the call already has. Only one flow of control may call this
+    /// method at a time.
     /// </summary>
     public Task AdmitAsync(long bytes)
     {
@@ -68,7 +70,10 @@ internal class CallMemory(ConnectionCallMemory charges)
         return ticket.Granted;
     }
 
-    /// <summary>Records that a part of the request has arrived, so that a slow client keeps its admission.</summary>
+    /// <summary>
+    /// Records that the call makes progress, for example because a part of its request has arrived. Its admission ticket then
+    /// does not count as stalled, so a slow client keeps it.
+    /// </summary>
     public void TouchTicket() => _ticket?.Room.Touch();
 
     /// <summary>
@@ -105,7 +110,9 @@ internal class CallMemory(ConnectionCallMemory charges)
         }
     }
 
-    /// <summary>Gives everything back, because the call has ended. Later charges are not counted.</summary>
+    /// <summary>
+    /// Releases the call's memory and its admission ticket, because the call has ended. Later charges are not counted.
+    /// </summary>
     public void ReleaseAll()
     {
         if (Interlocked.Exchange(ref _bytes, Ended) is > 0 and long bytes)

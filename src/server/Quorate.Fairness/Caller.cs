@@ -13,21 +13,27 @@ internal sealed class Caller(string user, EndPoint? remote)
     /// <summary>The authenticated user, or else the common name of the certificate; empty if there is neither.</summary>
     public string User => user;
 
-    /// <summary>The client's IP address and port; null for a Unix socket.</summary>
+    /// <summary>The client's IP address and port; null for a Unix socket, or if the connection is not known.</summary>
     public IPEndPoint? EndPoint { get; } = remote is IPEndPoint { Address.IsIPv4MappedToIPv6: true } mapped
         ? new IPEndPoint(mapped.Address.MapToIPv4(), mapped.Port)
         : remote as IPEndPoint;
 
-    /// <summary>The memory count of the caller's connection; null if the connection did not come from a listener.</summary>
+    /// <summary>
+    /// The count of the heap that the caller's connection holds. It is null unless a <c>ConnectionShedder</c> tracks the
+    /// connection, as on the client ports of a member.
+    /// </summary>
     public ConnectionHeapBytes? Footprint { get; init; }
 
-    /// <summary>The IP address; empty for a Unix socket.</summary>
+    /// <summary>The IP address as text; empty if <c>EndPoint</c> is null.</summary>
     public string Host => field ??= EndPoint?.Address.ToString() ?? "";
 
-    /// <summary>The IP address and the port; empty for a Unix socket.</summary>
+    /// <summary>The IP address and the port as text; empty if <c>EndPoint</c> is null.</summary>
     public string Address => field ??= EndPoint?.ToString() ?? "";
 
-    /// <summary>The host and the user in one text, which all connections of a caller share.</summary>
+    /// <summary>
+    /// The IP address and the user, separated by a space. It omits the port, so it is the same for all connections of one user
+    /// from one host.
+    /// </summary>
     public string Name => field ??= $"{Host} {user}";
 
     /// <summary>Returns the parts of a <see cref="Name"/>.</summary>

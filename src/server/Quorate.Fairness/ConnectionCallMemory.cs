@@ -7,8 +7,8 @@ namespace Quorate.Fairness;
 internal sealed class ConnectionCallMemory(Account account, Action<int>? countWaiting)
 {
     /// <summary>
-    /// The granted admission tickets. They are counted per connection and not per account, so that a suspended client does not
-    /// hold up other clients of the same user.
+    /// The bytes that granted admission tickets have reserved. They are counted per connection and not per account, so that a
+    /// suspended client does not hold up other clients of the same user.
     /// </summary>
     private readonly PoolUsage _tickets = new(account.Budget, account.Budget.Admission.Pool);
 

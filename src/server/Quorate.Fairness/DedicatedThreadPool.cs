@@ -1,8 +1,8 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Threads for one kind of work that must stay off the thread pool. They are reused, so the work continues while the system
-/// refuses new threads, as at a container's pids limit. It is thread-safe.
+/// Threads for one kind of work that must stay off .NET's shared thread pool. They are reused, so the work continues while the
+/// system refuses new threads, as at a container's pids limit. It is thread-safe.
 /// </summary>
 /// <param name="most">The maximum number of threads.</param>
 /// <param name="kept">The number of threads that are kept even when idle. Further threads end after a while without work.</param>
@@ -22,11 +22,14 @@ internal sealed class DedicatedThreadPool(string name, int most, int kept)
     public void Prepare() => Post(static () => { });
 
     /// <summary>Runs work that never throws on the next free thread.</summary>
-    /// <exception cref="IOException">The group has no thread, and cannot start one.</exception>
+    /// <exception cref="IOException">This pool has no thread, and cannot start one.</exception>
     public void Post(Action work) => Add(new Item(work, Complete: null), mayWait: true);
 
     /// <summary>Runs work on the next free thread. The task never continues on that thread.</summary>
-    /// <param name="mayWait">False if the running work may never end, so that waiting for its thread is pointless.</param>
+    /// <param name="mayWait">
+    /// Whether the work may wait for a busy thread if no further one can be started. Pass false if the running work may never
+    /// end; this method then throws instead.
+    /// </param>
     /// <exception cref="IOException">There is no thread for the work.</exception>
     public Task<T> RunAsync<T>(Func<T> work, bool mayWait = true)
     {

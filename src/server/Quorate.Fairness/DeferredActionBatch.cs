@@ -19,7 +19,10 @@ internal static class DeferredActionBatch
     [ThreadStatic]
     private static int t_depth;
 
-    /// <summary>Begins a step: actions wait for the matching <see cref="End"/>.</summary>
+    /// <summary>
+    /// Begins a step, in which <c>Do</c> defers actions. Steps may nest, and the actions run at the <see cref="End"/> of the
+    /// outermost one.
+    /// </summary>
     public static void Begin() => t_depth++;
 
     public static void End()
@@ -53,7 +56,8 @@ internal static class DeferredActionBatch
     {
         if (t_depth > 0)
         {
-            // Requests in a row often have the same action, for example to wake a loop. Running it once is enough.
+            // Successive calls often defer the same action, for example to wake a loop. Do not add it again if it is the last in
+            // the list and has not started yet, because one run serves them all.
             List<Action> later = t_later ??= [];
             if (later.Count == t_begun || later[^1] != action)
             {

@@ -5,7 +5,7 @@ namespace Quorate.Fairness;
 /// <summary>
 /// Runs expensive work in short turns, on threads of its own, so that the thread pool stays free for sockets and cheap calls. The
 /// next turn goes to the account that has used the least time (start-time fair queueing). Within an account most turns go to the
-/// job that has had the least time, so a small call does not wait for the lists of the same user.
+/// job that has had the least time, so a small call does not wait for the large range reads of the same user.
 /// </summary>
 /// <param name="maxThreads">With 0, nothing runs unless <see cref="RunTurn"/> is called.</param>
 internal sealed class FairScheduler(int maxThreads, TimeProvider time)
@@ -24,8 +24,9 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
     /// <summary>
-    /// The used time of the account that was served last. An account that was idle is moved forward to this value. Otherwise it
-    /// could save up time while idle, and then keep all others waiting.
+    /// The highest used time (<c>WaitingJobs.Used</c>) with which an account has been taken from the queue for a turn. An account
+    /// that was idle is moved forward to this value. Without that, it could save up time while idle, and then keep all others
+    /// waiting.
     /// </summary>
     private long _virtualTime;
 
@@ -33,7 +34,9 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     private int _waiting;
     private Action? _runTurn;
 
-    /// <summary>The scheduler of this process. It has a thread for each processor, and at least two.</summary>
+    /// <summary>
+    /// The scheduler of this process. It may start one thread for each processor, or two on a single processor.
+    /// </summary>
     public static FairScheduler Shared { get; } = new(Math.Max(2, Environment.ProcessorCount), TimeProvider.System);
 
     /// <summary>

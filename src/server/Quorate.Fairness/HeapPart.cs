@@ -19,8 +19,8 @@ internal enum HeapPart
     Tokens,
 
     /// <summary>
-    /// Client connections, without their calls. When they reach their limit, new connections wait. When they exceed the room for
-    /// clients, some are closed.
+    /// Client connections, without their calls. When they reach their limit, new connections wait. When
+    /// <c>HeapPlan.ClientRoom</c> becomes negative, some are closed.
     /// </summary>
     Connections,
 
@@ -33,7 +33,7 @@ internal enum HeapPart
     /// <summary>The requests, responses and queued events that the <see cref="MemoryBudget"/> counts.</summary>
     Calls,
 
-    /// <summary>Applied changes until they are committed. At their limit, the applier waits.</summary>
+    /// <summary>Changes that are applied but not yet committed to the database. At their limit, the applier waits.</summary>
     Batches,
 
     /// <summary>
@@ -45,6 +45,9 @@ internal enum HeapPart
     /// <summary>Old states of the store that only slow readers still use. At the limit, those readers are ended.</summary>
     OldStates,
 
-    /// <summary>Undispatched changes and cached history. At their limit, watchers read from the database.</summary>
+    /// <summary>
+    /// Changes that are not yet dispatched to watchers, and the history that is cached for them. At their limit, watchers read
+    /// from the database.
+    /// </summary>
     Events,
 }

@@ -3,8 +3,8 @@ namespace Quorate.Fairness;
 /// <summary>
 /// Divides the heap of a member among its parts. Each <see cref="HeapPart"/> reports what it holds, and may take a share of what
 /// the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
-/// leases, users and roles) cannot shrink on demand. Its limit leaves just enough room for the member to keep working. It is
-/// thread-safe.
+/// leases, users and roles) cannot shrink on demand. The limit on the data leaves just enough room for the member to keep
+/// working. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// Sizes are counted and not measured, because the collector's figures include garbage, and the objects of a hosting program.
@@ -31,7 +31,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     private const long ContainerMargin = 16 * MiB;
 
     /// <summary>
-    /// Old states and events may each keep a sixth of <see cref="BufferHeap"/>, and less when the heap is nearly full.
+    /// <c>HeapPart.OldStates</c> and <c>HeapPart.Events</c> may each keep <see cref="BufferHeap"/> divided by this number, and
+    /// less when the heap is nearly full.
     /// </summary>
     private const int HistoryDivisor = 6;
 
@@ -40,8 +41,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
     /// <summary>
-    /// The heap size in bytes from which the limits of buffers are derived. It is the real heap, unless a smaller memory size was
-    /// configured.
+    /// The heap size in bytes from which the limits of buffers are derived. If a memory size was configured, it is the heap of a
+    /// container of that size (three quarters of at least 128 MiB), but no more than the real heap. Without a configured size, it
+    /// is the real heap.
     /// </summary>
     public long BufferHeap => memory > 0 ? Math.Min(Heap, Math.Max(memory, 128 * MiB) / 4 * 3) : Heap;
 
@@ -90,7 +92,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public Func<long> StreamBytes { get; set; } = () => 0;
 
     /// <summary>
-    /// The lowest <c>DataLimit</c> of the other voters, in bytes. Every voter must hold all data, so it limits this member too.
+    /// The lowest <c>DataLimit</c> that another voter has reported, in bytes; <c>long.MaxValue</c> at first. Every voter must
+    /// hold all data, so it limits this member too.
     /// </summary>
     public long PeerLimit { get; set; } = long.MaxValue;
 
@@ -122,8 +125,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long LastingCalls => StreamBytes() + RestOfWatchers(SizeOf(HeapPart.Watchers));
 
     /// <summary>
-    /// Returns what watchers take beyond their bytes in <see cref="HeapPart.Watchers"/>. That part is half of their size. The
-    /// other half is charged to the budget, and their routes in the hub take about another quarter.
+    /// Returns the bytes that watchers take beyond the given ones in <see cref="HeapPart.Watchers"/>, which are half of their
+    /// size. The other half is charged to the memory budget, and the entries that route events to them take about another
+    /// quarter. These three quarters are one and a half times the given bytes.
     /// </summary>
     public static long RestOfWatchers(long bytes) => bytes / 2 * 3;
 
@@ -148,7 +152,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long RoomFor(HeapPart part) => Usable - SizeBefore(part);
 
     /// <summary>
-    /// Returns the bytes that a part may hold now: a share of its room, but enough to make progress, and no more than is useful.
+    /// Returns the bytes that a part may hold now: a share of what the earlier parts leave free. Most parts also have a minimum
+    /// that lets them make progress, or a maximum beyond which more is not useful. Throws for the data and for watchers, which
+    /// have no limit of their own.
     /// </summary>
     public long LimitOf(HeapPart part) => part switch
     {

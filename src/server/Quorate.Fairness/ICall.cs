@@ -6,7 +6,9 @@ internal interface ICall
     /// <summary>The account that the call is charged to; null if there is none.</summary>
     Account? Account { get; }
 
-    /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
+    /// <summary>
+    /// Whether the call should be given up, usually because the client has cancelled it or its deadline has passed.
+    /// </summary>
     bool IsCancelled { get; }
 
     /// <summary>

@@ -18,7 +18,8 @@ internal sealed class MemoryBudget
     public const string AppliedText = "etcdserver: the request was applied, but its response cannot be sent";
 
     /// <summary>
-    /// A reservation that makes no progress for this long counts as stalled, and may be evicted if another needs its memory.
+    /// A reservation that makes no progress for this long counts as stalled, and may be evicted if another needs its memory,
+    /// unless it was created without an eviction action.
     /// </summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromSeconds(5);
 
@@ -81,15 +82,16 @@ internal sealed class MemoryBudget
     public long CallHeadroom => Limit / 16;
 
     /// <summary>
-    /// The bytes that new streams must leave free, so that their caller can still make short calls. It is larger if the heap has
-    /// less room for clients than the budget has.
+    /// The bytes that new streams must leave free, so that their caller can still make short calls. That is an eighth of the
+    /// budget, or more if necessary to keep streams within the room that the heap has left for clients
+    /// (<c>HeapPlan.ClientRoom</c>).
     /// </summary>
     public long StreamHeadroom => Math.Max(Limit / 8, Math.Max(0, Limit - Calls.Used) - _clientRoom());
 
-    /// <summary>The size of all reservations in bytes.</summary>
+    /// <summary>The bytes reserved in <c>Calls</c> and <c>Queues</c>. Admission tickets are not included.</summary>
     public long Used => Calls.Used + Queues.Used;
 
-    /// <summary>How often a reservation was evicted or could not grow.</summary>
+    /// <summary>How often a reservation in <c>Calls</c> or <c>Queues</c> was evicted or could not grow.</summary>
     public long Shortages => Calls.Shortages + Queues.Shortages;
 
     /// <summary>
@@ -102,8 +104,8 @@ internal sealed class MemoryBudget
     /// Creates the budget of a member. Its limit follows the member's <c>HeapPlan</c>, to which it reports its use.
     /// </summary>
     /// <param name="maxRequest">
-    /// The size of the largest request in bytes. The budget always has room for such a request. As JSON it may take eight times
-    /// its size, which fits only while the plan has room.
+    /// The size of the largest request in bytes. The budget's limit never falls below four times this size. As JSON such a
+    /// request may take eight times its size, which fits only while the heap plan leaves that much for calls.
     /// </param>
     public static MemoryBudget Within(HeapPlan heap, long maxRequest)
     {
@@ -120,6 +122,9 @@ internal sealed class MemoryBudget
         return budget;
     }
 
-    /// <summary>Pauses before a retry. Meanwhile others free memory, or stall and can be evicted.</summary>
+    /// <summary>
+    /// Pauses briefly before a refused reservation is tried again. Meanwhile other callers may free memory, or their reservations
+    /// may stall and so become evictable.
+    /// </summary>
     public Task WaitAsync(CancellationToken cancellation) => Task.Delay(s_retryPause, cancellation);
 }

@@ -22,8 +22,11 @@ internal sealed class MemoryPool(Func<long> capacity, TimeProvider time)
     /// <summary>How often a reservation was evicted or could not grow.</summary>
     public long Shortages => Volatile.Read(ref _shortages);
 
-    /// <summary>Changes the size of a reservation, and records its progress. Only growth can fail.</summary>
-    /// <param name="headroom">How many more bytes must stay free.</param>
+    /// <summary>
+    /// Adds a number of bytes, which may be negative or 0, to a reservation, and records its progress. Returns false if the
+    /// reservation has ended, or if there is no room for its growth.
+    /// </summary>
+    /// <param name="headroom">The bytes of the pool's capacity that this growth may not use.</param>
     public bool TryChange(Reservation reservation, long bytes, long headroom = 0)
     {
         lock (_gate)
@@ -64,7 +67,8 @@ internal sealed class MemoryPool(Func<long> capacity, TimeProvider time)
             Resize(oldest, 0);
             oldest.HasEnded = true;
 
-            // The thread that asks for memory may hold a lock that the eviction needs.
+            // Run the eviction on the thread pool, because the thread that asks for memory may hold a lock that the eviction
+            // needs.
             ThreadPool.UnsafeQueueUserWorkItem(static evict => evict(), oldest.Evict!, preferLocal: false);
         }
 

@@ -1,6 +1,9 @@
 namespace Quorate.Fairness;
 
-/// <summary>The bytes that one account has reserved in one <c>MemoryPool</c>. Only the pool changes the count.</summary>
+/// <summary>
+/// The bytes that one owner has reserved in one <c>MemoryPool</c>. The owner is an account or, in the pool of admission tickets,
+/// an account on one connection. Only the pool changes the count.
+/// </summary>
 internal sealed class PoolUsage(MemoryBudget budget, MemoryPool pool)
 {
     public MemoryBudget Budget => budget;
@@ -11,7 +14,7 @@ internal sealed class PoolUsage(MemoryBudget budget, MemoryPool pool)
 
     /// <summary>
     /// Returns the free space that the pool must have to grant this many more bytes: the bytes themselves, plus a quarter of what
-    /// the account would then hold.
+    /// the owner would then hold.
     /// </summary>
     public long SpaceFor(long more) => more + ((Bytes + more) / 4);
 }

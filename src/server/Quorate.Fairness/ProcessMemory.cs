@@ -8,8 +8,8 @@ internal static class ProcessMemory
 
     /// <summary>
     /// The bytes of heap that the garbage collector can address. It reserves its address space when the process starts, in a
-    /// container five times the heap's limit, and cannot fill all of it. If the container later grows beyond that, the additional
-    /// memory is of no use until a restart.
+    /// container five times the heap's limit. It cannot fill all of that space, so four fifths are counted. If the container
+    /// later grows beyond that, the additional memory is of no use until a restart.
     /// </summary>
     private static readonly long s_addressable =
         GC.GetConfigurationVariables().GetValueOrDefault("GCRegionRange") is long range and > 0 ? range / 5 * 4 : long.MaxValue;
@@ -17,7 +17,10 @@ internal static class ProcessMemory
     private static GCMemoryInfo s_info = GC.GetGCMemoryInfo();
     private static long s_readAt = Environment.TickCount64;
 
-    /// <summary>The limit of the managed heap in bytes: three quarters of a container's memory, or all of the host's.</summary>
+    /// <summary>
+    /// The limit of the managed heap in bytes. By default it is three quarters of a container's memory, or all of the host's. It
+    /// never exceeds what the garbage collector can address.
+    /// </summary>
     public static long Heap => Math.Min(Info.TotalAvailableMemoryBytes, s_addressable);
 
     /// <summary>

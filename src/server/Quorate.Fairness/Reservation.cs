@@ -21,28 +21,34 @@ internal sealed class Reservation : IDisposable
 
     public long Bytes { get; set; }
 
-    /// <summary>When it last changed or was touched, as a timestamp of the budget's clock.</summary>
+    /// <summary>
+    /// When the reservation last changed or was touched, as a timestamp of the budget's clock. It stays 0 for a reservation that
+    /// cannot be evicted.
+    /// </summary>
     public long Progressed { get; set; }
 
     /// <summary>Whether it was evicted or disposed. It then holds nothing, and cannot grow.</summary>
     public bool HasEnded { get; set; }
 
     /// <summary>
-    /// Adds bytes. Returns false, and adds nothing, if memory is short and this caller has to wait or be refused.
+    /// Adds bytes. Returns false, and adds nothing, if memory is short, or if the reservation was evicted or disposed.
     /// </summary>
-    /// <param name="headroom">How many more bytes must stay free.</param>
+    /// <param name="headroom">The bytes of the pool's capacity that this growth may not use.</param>
     public bool TryAdd(long bytes, long headroom = 0) => Owner.Pool.TryChange(this, bytes, headroom);
 
     /// <summary>
-    /// Adds bytes that are optional and only save time, such as a cache. They are granted only while at most a quarter of the
-    /// whole budget is in use.
+    /// Adds bytes that are optional and only save time, such as a cache. They are granted only if, with them, at most a quarter
+    /// of the whole budget is in use.
     /// </summary>
     public bool TryAddSpare(long bytes) => Owner.Budget.Used + bytes <= Owner.Budget.Limit / 4 && TryAdd(bytes);
 
     /// <summary>Shrinks the reservation by this many bytes, which other callers can then take from the pool.</summary>
     public void Remove(long bytes) => Owner.Pool.TryChange(this, -bytes);
 
-    /// <summary>Records that the client has sent or received something, so that it does not count as stalled.</summary>
+    /// <summary>
+    /// Records that the client has sent or received something, so that the reservation does not count as stalled and is not
+    /// evicted.
+    /// </summary>
     public void Touch() => Owner.Pool.TryChange(this, 0);
 
     public void Dispose() => Owner.Pool.End(this);

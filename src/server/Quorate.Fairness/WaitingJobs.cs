@@ -20,7 +20,10 @@ internal sealed class WaitingJobs
     private long _added;
     private long _taken;
 
-    /// <summary>The processor time that the account has used, in the units of the scheduler's clock.</summary>
+    /// <summary>
+    /// The time that the account's turns have taken, in the units of the scheduler's clock. After the account was idle, the
+    /// scheduler raises it to the level of the busy accounts.
+    /// </summary>
     public long Used { get; set; }
 
     public int Count => _byRank.Count;

@@ -8,9 +8,11 @@ internal enum WritePhase
     /// </summary>
     Proposed,
 
-    /// <summary>The member has learned that a majority has it on disk. Its own copy may not be synced yet.</summary>
+    /// <summary>
+    /// The member has learned that a majority has the write on disk. The member's own copy may not be synced yet.
+    /// </summary>
     Committed,
 
-    /// <summary>The member has applied the batch of entries that contains it.</summary>
+    /// <summary>The member has applied the batch of log entries that contains the write.</summary>
     Applied,
 }

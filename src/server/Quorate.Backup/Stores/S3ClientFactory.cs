@@ -26,7 +26,8 @@ internal static class S3ClientFactory
             string ofSdk = CustomRegionClient.IsNeededFor(region) ? region.Replace('_', '-').ToLowerInvariant() : region;
             if (options.Credentials is null)
             {
-                // The SDK creates its own client for the token service from these global settings.
+                // To obtain credentials for a role, the SDK creates its own client of the AWS token service (STS) from these
+                // global settings.
                 (AWSConfigs.HttpClientFactory, AWSConfigs.AWSRegion) = (http, ofSdk);
             }
 
@@ -35,7 +36,8 @@ internal static class S3ClientFactory
                 HttpClientFactory = http,
                 MaxErrorRetry = 0,
 
-                // Many other services refuse the newer checksums. Uploads carry an MD5, and files have their own checksums.
+                // Many S3-compatible services refuse the checksums that the SDK adds by default. Uploads carry an MD5, and files
+                // have their own checksums.
                 RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
                 ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             };
@@ -52,7 +54,10 @@ internal static class S3ClientFactory
         }
     }
 
-    /// <summary>Returns whether the endpoint is a custom one. Without one, the SDK reads the variables and the profile.</summary>
+    /// <summary>
+    /// Points the client at the given endpoint, or else at the one that the SDK has read from the AWS_* variables or the profile,
+    /// and returns true. If there is neither, points it at AWS in the region, and returns false.
+    /// </summary>
     private static bool SetEndpoint(AmazonS3Config config, string? given, string region)
     {
         if ((given ?? config.ServiceURL) is not { } endpoint)

@@ -5,7 +5,10 @@ using Amazon.SecurityToken;
 
 namespace Quorate.Backup.Stores;
 
-/// <summary>The credentials that the AWS SDK finds. They can be looked up again, since tools renew them in the profile.</summary>
+/// <summary>
+/// The credentials that the AWS SDK finds. They can be looked up again, because other programs may renew them in the AWS profile
+/// file while a backup runs.
+/// </summary>
 internal sealed class S3Credentials : AWSCredentials
 {
     private volatile AWSCredentials _current;
@@ -26,7 +29,10 @@ internal sealed class S3Credentials : AWSCredentials
         }
     }
 
-    /// <summary>Whether only a new process can get other credentials.</summary>
+    /// <summary>
+    /// Whether reloading cannot change the credentials, because they were passed to the constructor or come from environment
+    /// variables.
+    /// </summary>
     public bool AreFixed { get; }
 
     public override ImmutableCredentials GetCredentials() => _current.GetCredentials();

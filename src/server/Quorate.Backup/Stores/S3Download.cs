@@ -14,7 +14,8 @@ internal sealed class S3Download(BucketClient bucket, string name, GetObjectResp
 
     protected override int ReadSome(Span<byte> buffer)
     {
-        // A proxy may have left out the length; it is -1 then, and only the end of the body tells the end of the file.
+        // An HTTP proxy may have left out Content-Length. Then _length is -1 and never equals _received, so reading continues
+        // until the body ends.
         if (_unread.IsEmpty && _received != _length)
         {
             _unread = _buffer.AsMemory(0, bucket.Send("read", name, ReceiveAsync));
@@ -42,7 +43,8 @@ internal sealed class S3Download(BucketClient bucket, string name, GetObjectResp
                 _response = await bucket.GetAsync(name, _received, cancellation).ConfigureAwait(false)
                     ?? throw new FileNotFoundException($"{bucket.PathOf(name)} was deleted while it was read");
 
-                // Some services send a range with the status 200, so only the header tells where the body begins.
+                // Some services send a range with the status 200, so only the Content-Range header tells where the body begins.
+                // Without that header, the body begins at byte 0.
                 string range = _response.ContentRange ?? "bytes 0-";
                 if (_response.ETag != _version || !range.StartsWith($"bytes {_received}-", StringComparison.Ordinal))
                 {

@@ -44,7 +44,8 @@ internal sealed class S3OpenUploads(BucketClient bucket)
     /// </summary>
     public void AbortAbandoned()
     {
-        // Uploads under other names may belong to somebody else who uses the bucket.
+        // Consider only names that begin like the backup's own files. Other uploads may belong to somebody else who uses the
+        // bucket.
         string own = bucket.Prefix + StoredNames.HistoryPrefix;
         var request = new ListMultipartUploadsRequest { BucketName = bucket.Name, Prefix = own };
         for (int page = 0; page < MostPages && TryList(request) is { } listed; page++)

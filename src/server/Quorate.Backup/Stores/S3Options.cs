@@ -16,12 +16,18 @@ internal sealed record S3Options
     /// <summary>Whether the bucket is a part of the endpoint's host name, and not of the path.</summary>
     public bool IsVirtualHosted { get; init; }
 
-    /// <summary>How long a failing request is repeated, once the service has answered one.</summary>
+    /// <summary>
+    /// How long a request is retried after its first transient failure. This applies once any request has succeeded; before that,
+    /// only a few attempts are made.
+    /// </summary>
     public TimeSpan RetryTime { get; init; } = TimeSpan.FromMinutes(1);
 
     public AWSCredentials? Credentials { get; init; }
 
-    /// <summary>Bytes in a part of an upload, which are held in memory. S3 requires at least 5 MiB.</summary>
+    /// <summary>
+    /// The size in bytes of each of the first 5,000 parts of a multipart upload; later parts are larger. One part at a time is
+    /// held in memory. S3 requires at least 5 MiB.
+    /// </summary>
     public int PartLength { get; init; } = 16 << 20;
 
     /// <summary>The maximum number of object names that one request of a listing asks for.</summary>

@@ -67,7 +67,8 @@ internal sealed class S3Store : IBackupStore
         {
             ListObjectsV2Response page = _bucket.Send("list", prefix, token => _bucket.Client.ListObjectsV2Async(request, token));
 
-            // Consoles make a directory as an empty object whose name ends with '/'.
+            // Leave out names that end with '/'. The web consoles of storage services create such empty objects to represent
+            // directories.
             files.AddRange((page.S3Objects ?? []).Where(each => !each.Key.EndsWith('/'))
                 .Select(each => new StoredFile(each.Key[_bucket.Prefix.Length..], each.Size ?? 0)));
             files.AddRange((page.CommonPrefixes ?? []).Select(each => new StoredFile(each[_bucket.Prefix.Length..^1], 0)));

@@ -23,7 +23,7 @@ internal sealed class S3Upload(BucketClient bucket, S3WriterLock claim, S3OpenUp
 
     /// <summary>
     /// The size of the next part in bytes. S3 allows 10,000 parts, so the size doubles after the first 5,000, and again after
-    /// each further 1,000. That is enough for a terabyte.
+    /// each further 1,000. With the default of 16 MiB for the first parts, that is enough for a terabyte.
     /// </summary>
     private int PartLength => bucket.Options.PartLength << Math.Clamp((_parts.Count / 1000) - 4, 0, 5);
 
@@ -51,8 +51,8 @@ internal sealed class S3Upload(BucketClient bucket, S3WriterLock claim, S3OpenUp
 
         claim.Confirm();
 
-        // Check first that the name is free. The request below also has that as a condition, but some services ignore the
-        // condition, and others refuse it.
+        // Check first that the name is free. Publish also sends that as the condition "If-None-Match: *", but some services
+        // ignore the condition, and others refuse it.
         if (ReadStoredId() is not null)
         {
             throw NameIsTaken(bucket.PathOf(name));
@@ -114,14 +114,16 @@ internal sealed class S3Upload(BucketClient bucket, S3WriterLock claim, S3OpenUp
             }
             else
             {
-                // Some services copy all parts before they answer, so the time limit grows with the file.
+                // Some services copy all parts before they answer, so the time limit must grow with the file. Send derives the
+                // limit from its last argument, and here allows the time for uploading 1/128 of the file.
                 bucket.Send("write", name, cancellation => JoinPartsAsync(condition, cancellation),
                     _parts.Count * (long)bucket.Options.PartLength / 128);
             }
         }
         catch (IOException error) when (BucketClient.CodeOf(error) is "PreconditionFailed" or "NoSuchUpload")
         {
-            // An earlier attempt may have succeeded, and only its answer was lost.
+            // An earlier attempt may have succeeded, and only its response was lost. In that case the object exists, and has this
+            // upload's id in its metadata.
             string? stored = ReadStoredId();
             if (stored != _id)
             {
@@ -149,7 +151,7 @@ internal sealed class S3Upload(BucketClient bucket, S3WriterLock claim, S3OpenUp
 
     /// <summary>
     /// Returns the upload id in the metadata of the object with this name. It is null if there is no such object, and empty if
-    /// this program did not write it.
+    /// the object has no such metadata.
     /// </summary>
     private string? ReadStoredId()
     {

@@ -4,10 +4,10 @@ using Amazon.S3.Model;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// The right to write to a prefix: the object "lock", which names its holder. A newcomer asks the holder to renew it, and takes
-/// it if that does not happen. If the holder was alive after all, it notices, since it reads the lock before it completes a file.
-/// It renews only on request, because a bucket with Object Lock keeps every version.
-/// No clocks are compared, and no conditional writes are needed, which many services lack.
+/// The right to write to a prefix: the object "lock", which names its holder. Another backup that finds the lock taken asks the
+/// holder to renew it, and takes the lock over if no renewal comes. A holder that was alive after all notices the loss, because
+/// it reads the lock before it completes a file. The holder renews only on request, because a bucket with Object Lock would keep
+/// a version for every renewal. No clocks are compared, and no conditional writes are needed, which many services lack.
 /// </summary>
 internal sealed class S3WriterLock : IDisposable
 {
@@ -50,9 +50,12 @@ internal sealed class S3WriterLock : IDisposable
 
     private TimeProvider Time => _bucket.Options.Time;
 
-    /// <summary>Asks the service whether this is still the holder.</summary>
+    /// <summary>
+    /// Checks that this writer still holds the lock, by reading the lock object. Once another holder was seen there, every call
+    /// throws without reading it again.
+    /// </summary>
     /// <exception cref="BackupException">Another backup has taken the lock, or it is gone.</exception>
-    /// <exception cref="IOException">That cannot be told now.</exception>
+    /// <exception cref="IOException">The lock object cannot be read now.</exception>
     public void Confirm(bool retries = true)
     {
         if (_successor is null)
@@ -166,8 +169,8 @@ internal sealed class S3WriterLock : IDisposable
         }
         catch (Exception error) when (error is IOException or BackupException)
         {
-            // If the lock was lost, the next write of a file reports that. A lock that could not be released is taken over by the
-            // next backup after Expiry.
+            // If the lock was lost, the next write of a file reports that. A failed renewal is tried again at the next interval.
+            // The next backup takes over a lock that could not be released, after Expiry at the latest.
         }
     }
 

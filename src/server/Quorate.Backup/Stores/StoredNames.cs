@@ -5,13 +5,17 @@ namespace Quorate.Backup.Stores;
 /// </summary>
 internal static class StoredNames
 {
-    /// <summary>The one file that is neither compressed nor encrypted, since it is for people who find the backup.</summary>
+    /// <summary>
+    /// The name of the file that explains the backup to people who find it. It is therefore never compressed or encrypted.
+    /// </summary>
     public const string Readme = "README.txt";
 
     /// <summary>The name that the readme file had up to version 0.3.0.</summary>
     public const string OldReadme = "README";
 
-    /// <summary>All other files of a backup begin with this. The rest of a folder or a bucket is not read.</summary>
+    /// <summary>
+    /// The beginning of the names of all files that hold a backup's data, which excludes the readme and the lock files.
+    /// </summary>
     public const string HistoryPrefix = "history-";
 
     public static bool IsReadme(string name) => name is Readme or OldReadme;

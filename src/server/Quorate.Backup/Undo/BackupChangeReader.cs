@@ -7,8 +7,14 @@ namespace Quorate.Backup.Undo;
 /// <summary>Reads past changes from the segments of a backup.</summary>
 internal static class BackupChangeReader
 {
-    /// <summary>Returns the changes of all keys in some revisions, with the times when the backup received them.</summary>
-    /// <param name="since">Milliseconds since 1970. Segments that end before that time are not read.</param>
+    /// <summary>
+    /// Returns the changes of all keys from revision <c>first</c> to revision <c>last</c>, both inclusive, with the times when
+    /// the backup received them.
+    /// </summary>
+    /// <param name="since">
+    /// Milliseconds since 1970. Reading skips the leading segments that end before that time, as far as their names tell; names
+    /// of the old format contain no times.
+    /// </param>
     /// <exception cref="DamagedBackupException">A segment is damaged, or missing between two others.</exception>
     public static IEnumerable<(Event Change, long Time)> Read(BackupSeries history, long first, long last, long since)
     {

@@ -6,10 +6,13 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Backup.Undo;
 
-/// <summary>Checks that a history of a backup is the past of a running cluster.</summary>
+/// <summary>Checks that a series of a backup was recorded from a given running cluster, and not from another one.</summary>
 internal static class BackupOriginCheck
 {
-    /// <param name="head">The header of a response of the cluster, which must have been read after the backup was listed.</param>
+    /// <param name="head">
+    /// The header of a response of the cluster. It must have been received after the backup's files were listed, or the backup
+    /// could have a later revision than the header even though it belongs to this cluster.
+    /// </param>
     /// <exception cref="OtherClusterException">The cluster's id, revision or keys contradict the series.</exception>
     public static async Task CheckAsync(BackupSeries history, LivePrefixClient live, ResponseHeader head,
         CancellationToken cancellation)

@@ -3,11 +3,14 @@ using Quorate.CommandLine;
 
 namespace Quorate.Backup.Verification;
 
-/// <summary>Checks a whole backup: each series, what lies between them, and how old its latest state is.</summary>
+/// <summary>Checks a whole backup: each series, the gaps between successive series, and how old its latest state is.</summary>
 internal static class BackupCheck
 {
     /// <summary>Returns a message for each fault.</summary>
-    /// <param name="maxAge">With it, a latest state that is older, or is of an unexpected cluster, is a fault too.</param>
+    /// <param name="maxAge">
+    /// If it is not null, it is also a fault if the time of the latest state differs from now by more than this, or if the latest
+    /// series was not expected and has not been accepted.
+    /// </param>
     /// <param name="say">Gets the findings, a line at a time.</param>
     public static IReadOnlyList<string> Run(BackupCatalog catalog, TimeSpan? maxAge, TimeProvider time, Action<string> say,
         ProgressCallback progress)

@@ -13,11 +13,15 @@ namespace Quorate.Backup.Verification;
 /// </summary>
 internal static class HashKvCalculator
 {
-    /// <summary>Returns null where the versions of etcd do not agree on the hash.</summary>
-    /// <param name="rows">The bucket of keys, which ends at the revision of the hash.</param>
+    /// <summary>
+    /// Returns the hash, or null in the two cases in which versions of etcd disagree on it. Both need a compaction: a key was
+    /// changed twice in the hashed revision, or no key exists at that revision.
+    /// </summary>
+    /// <param name="rows">The database's bucket of keys. It must have no rows after the revision that is hashed.</param>
     public static uint? Compute(BoltBucket rows, ClusterHash asked)
     {
-        // Of the rows up to the compaction, only the present values of keys count.
+        // A row at or before the compaction revision is hashed only if it is the newest row of its key, and no tombstone. Find
+        // these rows by walking backwards, where the first row of each key is its newest.
         var seen = new HashSet<UInt128>();
         var kept = new HashSet<(long Main, long Sub)>();
         bool hasKeys = false;

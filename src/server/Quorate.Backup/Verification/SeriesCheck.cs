@@ -10,8 +10,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Verification;
 
 /// <summary>
-/// Reads every byte of a series, checks that no file is missing, and compares what a restore would make with the hashes that
-/// the cluster has told.
+/// Reads every byte of a series, checks that no file is missing, and compares what a restore would make with the hashes that the
+/// cluster reported while the series was recorded.
 /// </summary>
 internal sealed class SeriesCheck
 {
@@ -23,7 +23,7 @@ internal sealed class SeriesCheck
 
     private SeriesCheck(BackupSeries series, ProgressCallback progress) => (_series, _progress) = (series, progress);
 
-    /// <summary>A message for each damaged file, each gap and each hash that differs.</summary>
+    /// <summary>A message for each damaged or missing file, each gap and each hash that differs.</summary>
     public IReadOnlyList<string> Faults => [.. _faults.Distinct()];
 
     /// <summary>
@@ -76,7 +76,8 @@ internal sealed class SeriesCheck
             _faults.Add($"{_series.Path}: {missing}");
         }
 
-        // Only the segments from the first base snapshot on are needed.
+        // Look for gaps only from the oldest base snapshot on, because no restore needs earlier segments. Without a base
+        // snapshot, these start values are so high that no gap is reported.
         BaseSnapshotName first = _series.Bases is [var oldest, ..] ? oldest
             : new BaseSnapshotName(long.MaxValue, _series.LastNumber);
         (long revision, int number) = (first.Revision, Math.Max(first.Number - 1, 0));
@@ -152,7 +153,7 @@ internal sealed class SeriesCheck
             }
 
             // Prefer the first hash at or after the next base snapshot, because it covers all changes that are ever replayed on
-            // this one. Otherwise use the latest hash.
+            // this snapshot. If there is no such hash, use the latest one.
             long next = index + 1 < _series.Bases.Count ? _series.Bases[index + 1].Revision : long.MaxValue;
             ClusterHash[] usable =
                 [.. _hashes.Where(hash => hash.Revision >= file.Revision && Math.Max(hash.CompactRevision, 0) >= compacted)];
@@ -175,7 +176,7 @@ internal sealed class SeriesCheck
         }
         catch (DamagedBackupException) when (_faults.Count > 0)
         {
-            // The check of the segments has already reported the damage.
+            // A fault was reported already, usually this same damage, which CheckSegments has found before.
             return;
         }
 

@@ -13,7 +13,10 @@ namespace Quorate.Http.Callers;
 /// </summary>
 internal sealed class AccountFinder(Accounts accounts)
 {
-    /// <summary>The headers in which gRPC and the JSON gateway pass a token, in the order in which they count.</summary>
+    /// <summary>
+    /// The headers in which gRPC and the JSON gateway pass an authentication token. If a request has several of them, the first
+    /// in this list is used.
+    /// </summary>
     public static readonly string[] TokenHeaders =
         ["token", "grpc-metadata-token", "grpc-metadata-authorization", "authorization"];
 
@@ -36,9 +39,7 @@ internal sealed class AccountFinder(Accounts accounts)
     /// <summary>Returns the name under which the holder of a certificate appears in records of calls.</summary>
     public Func<X509Certificate2, string> NameOfCertificate { get; init; } = _ => "";
 
-    /// <summary>
-    /// Creates the object that finds the accounts for the calls of a new connection. It is called once for each connection.
-    /// </summary>
+    /// <summary>Creates the object that finds the accounts for the calls of a new connection.</summary>
     /// <param name="certificate">The client's certificate; null if it has none.</param>
     /// <param name="countWaiting">
     /// Called with 1 when a call begins to wait for admission, and with -1 afterwards; may be null.
@@ -53,7 +54,7 @@ internal sealed class AccountFinder(Accounts accounts)
         return new ConnectionAccounts(this, certified, countWaiting, caller);
     }
 
-    /// <summary>Returns what a request that ASP.NET handles is charged to.</summary>
+    /// <summary>Returns the memory count, and with it the account, to which a request that ASP.NET handles is charged.</summary>
     public ConnectionCallMemory ChargesOf(HttpContext http)
     {
         string? token = null;

@@ -18,8 +18,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     private long _applied;
 
     /// <summary>
-    /// Raised when the client has taken a piece of a response. Whoever reserves memory for responses subscribes to it, so that
-    /// the budget does not take a slow client for a stalled one. Handlers may run under the lock of a connection.
+    /// Raised when a piece of a response has been passed to the client's connection, which happens only as fast as the client
+    /// reads. Whoever reserves memory for responses subscribes to it, so that the budget does not take a slow client for a
+    /// stalled one. Handlers may run under the lock of a connection.
     /// </summary>
     public event Action? Progressed;
 
@@ -33,7 +34,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>The request of a method that takes a single one; null until it is parsed.</summary>
     public object? Request { get; set; }
 
-    /// <summary>The request that was last proposed to the Raft log for this call; null if nothing was proposed.</summary>
+    /// <summary>
+    /// The request that this call last tried to propose to the Raft log, even if it was refused; null if there was none.
+    /// </summary>
     public object? Proposal { get; private set; }
 
     /// <summary>
@@ -42,10 +45,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// </summary>
     public object? Result { get; set; }
 
-    /// <summary>The size of all requests so far, in protobuf's format.</summary>
+    /// <summary>The bytes of the call's request messages so far, in protobuf's format. Only a member counts them.</summary>
     public long RequestBytes { get; set; }
 
-    /// <summary>The size of all responses so far, in protobuf's format.</summary>
+    /// <summary>The bytes of the call's response messages so far, in protobuf's format. Only a member counts them.</summary>
     public long ResponseBytes { get; set; }
 
     /// <summary>
@@ -57,13 +60,19 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>The time at which the call started, as a <see cref="Stopwatch"/> timestamp.</summary>
     public long Start { get; } = Stopwatch.GetTimestamp();
 
-    /// <summary>Whether the client has cancelled the call, or its deadline has passed.</summary>
+    /// <summary>Whether the call was aborted, as when its client cancels it or disconnects, or its deadline has passed.</summary>
     public bool IsCancelled => IsAborted || (timeout is not null && TimeLeft <= TimeSpan.Zero);
 
-    /// <summary>Replaces the call's token while it is set. It must be linked to the token that it replaces.</summary>
+    /// <summary>
+    /// A token that is returned as the call's cancellation token instead of its own; the default value for none. It must be
+    /// linked to the token that it replaces, or the call would miss its cancellation and its deadline.
+    /// </summary>
     public CancellationToken TokenOverride { get; set; }
 
-    /// <summary>Cancelled when the server drains the call's HTTP/2 connection.</summary>
+    /// <summary>
+    /// Cancelled when the server shuts down and tells the call's HTTP/2 connection to accept no more calls. It is never cancelled
+    /// for a call on a connection that Kestrel serves.
+    /// </summary>
     public CancellationToken Stopping => StoppingSource.Token;
 
     public bool RespondsQuickly { get; set; }
@@ -76,7 +85,7 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// </summary>
     public bool HasWritten { get; set; }
 
-    /// <summary>Cancelled when the client cancels the call or disconnects.</summary>
+    /// <summary>Cancelled when the client cancels the call, its connection ends, or the server aborts the request.</summary>
     protected abstract CancellationToken Aborted { get; }
 
     /// <summary>Whether <see cref="Aborted"/> is cancelled.</summary>
@@ -141,7 +150,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     };
 
     /// <summary>
-    /// Returns how long each phase of a write took. A phase that is not finished counts until <paramref name="now"/>.
+    /// Returns how long the call's last proposal took from the start of the call until it was proposed, from then until it was
+    /// committed, and from then until it was applied; all zero without a proposal. A phase that is not finished counts until
+    /// <paramref name="now"/>.
     /// </summary>
     public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) PhasesAt(long now)
     {
@@ -170,7 +181,10 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     protected sealed override ContextPropagationToken CreatePropagationTokenCore(ContextPropagationOptions? options) =>
         throw new NotSupportedException();
 
-    /// <summary>Creates the source that the deadline cancels. Most calls end without anyone asking for their token.</summary>
+    /// <summary>
+    /// Creates the token source that is cancelled at the deadline or when the call is aborted. This is done only on demand,
+    /// because most calls end without anyone asking for their token.
+    /// </summary>
     private CancellationTokenSource StartTimer()
     {
         var source = CancellationTokenSource.CreateLinkedTokenSource(Aborted);

@@ -16,7 +16,8 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
     private readonly Dictionary<string, ConnectionCallMemory> _users = [];
 
     /// <summary>
-    /// The latest valid token with its charges. It is cached because most connections use the same token for many calls.
+    /// The latest valid token, with the memory count of its user on this connection. It is cached because most connections use
+    /// the same token for many calls.
     /// </summary>
     private Login? _latest;
 
@@ -31,7 +32,7 @@ internal sealed class ConnectionAccounts(AccountFinder finder, Account? certifie
 
     private ConnectionCallMemory WithoutToken => _anonymous is not null && finder.RequiresLogin() ? _anonymous : _own;
 
-    /// <summary>Returns what a call is charged to.</summary>
+    /// <summary>Returns the memory count, and with it the account, to which a call is charged.</summary>
     /// <param name="token">The value of the call's token header; null if it has none.</param>
     public ConnectionCallMemory ChargesOf(string? token)
     {

@@ -24,8 +24,8 @@ namespace Quorate.Http.Hosting;
 internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor, EtcdLog log)
 {
     /// <summary>
-    /// The most bytes that a client connection reads ahead from its socket before a handler asks for them. A call that waits must
-    /// count them as its memory.
+    /// The most bytes that a client connection reads ahead from its socket before a handler asks for them. A call that waits
+    /// before it reads its body must charge these bytes to the memory budget.
     /// </summary>
     public const int ReadAhead = 64 * 1024;
 
@@ -151,7 +151,8 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     }
 
     /// <summary>
-    /// Sets the limits for HTTP/1.1. Idle connections stay open, because connection pools and proxies rely on them.
+    /// Sets Kestrel's limits for HTTP/1.1. Idle connections stay open, because connection pools and proxies rely on them. For a
+    /// peer listener, <c>Build</c> shortens the timeouts afterwards.
     /// </summary>
     private static void ApplyLimits(KestrelServerOptions kestrel)
     {

@@ -9,7 +9,7 @@ internal sealed class KestrelErrorReporter(Supervisor supervisor) : ILoggerProvi
 {
     public const string Category = "Microsoft.AspNetCore.Server.Kestrel";
 
-    // The ids of Kestrel's events.
+    // The ids under which Kestrel logs an unexpected exception of its own, and an exception from a request handler.
     private const int Unexpected = 0;
     private const int HandlerFailed = 13;
 

@@ -11,7 +11,9 @@ internal static class ThreadTimes
     /// <summary>The unit in which Linux reports processor time: clock ticks per second.</summary>
     private const double TicksPerSecond = 100;
 
-    /// <summary>Returns the seconds used so far by thread id; empty if there is no /proc.</summary>
+    /// <summary>
+    /// Returns, by thread id, each thread's name and the seconds of processor time that it has used; empty if there is no /proc.
+    /// </summary>
     public static IReadOnlyDictionary<int, (string Name, double Seconds)> Read()
     {
         var times = new Dictionary<int, (string, double)>();
@@ -26,7 +28,8 @@ internal static class ThreadTimes
             {
                 string line = File.ReadAllText(Path.Combine(directory, "stat"));
 
-                // The name is in brackets and may contain spaces. User and system time are the 14th and 15th field.
+                // The name is the second field. It is in parentheses and may contain spaces, so only the rest of the line is
+                // split. User and system time, the 14th and 15th field, then have the indexes 11 and 12.
                 int begin = line.IndexOf('(', StringComparison.Ordinal), end = line.LastIndexOf(')');
                 string[] fields = line[(end + 2)..].Split(' ');
                 double ticks = double.Parse(fields[11], CultureInfo.InvariantCulture)

@@ -26,7 +26,10 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
     /// <summary>The number of bytes that were appended.</summary>
     public int Length { get; private set; }
 
-    /// <summary>Returns false if the content is gone.</summary>
+    /// <summary>
+    /// Appends a piece. Returns false if the content was already lost, taken or dropped. If the buffer cannot grow, it frees its
+    /// content, calls <c>lost</c>, and returns false too.
+    /// </summary>
     public bool TryAppend(ReadOnlySpan<byte> piece)
     {
         lock (_gate)
@@ -47,7 +50,7 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
         return false;
     }
 
-    /// <summary>Fills a span with the bytes from an offset on. Returns false if the content is gone.</summary>
+    /// <summary>Fills a span with the bytes from an offset on. Returns false if the content was lost, taken or dropped.</summary>
     public bool TryRead(int offset, Span<byte> span)
     {
         lock (_gate)
@@ -68,7 +71,10 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
         }
     }
 
-    /// <summary>Moves the content into <see cref="PooledBytes"/>, which the budget does not count. Null if it is gone.</summary>
+    /// <summary>
+    /// Moves the content into <see cref="PooledBytes"/>, which the budget does not count. Returns null if the content was already
+    /// lost, taken or dropped.
+    /// </summary>
     public ArraySegment<byte>? Take()
     {
         lock (_gate)

@@ -34,10 +34,17 @@ internal sealed class ClosedStreams
     /// <summary>Records that the client has ended the stream as well.</summary>
     public void End(uint id) => _unfinished.Remove(id);
 
-    /// <summary>Whether frames may still arrive that the client sent before it knew that the stream was closed.</summary>
+    /// <summary>
+    /// Whether frames may still arrive that the client sent before it knew that the stream was closed. Only the latest closed
+    /// streams are remembered, so this is assumed for all ids up to the highest one that was forgotten while its request was
+    /// incomplete.
+    /// </summary>
     public bool MayContinue(uint id) => _unfinished.Contains(id) || id <= _forgotten;
 
-    /// <summary>Records the unused streams before a new one. Opening a stream closes them implicitly.</summary>
+    /// <summary>
+    /// Records the ids that the client has left out between its previous stream and a newly opened one; its ids normally rise by
+    /// 2. Opening a stream implicitly closes those unused ones (RFC 9113 §5.1.1).
+    /// </summary>
     public void Skip(uint last, uint opened)
     {
         if (opened > last + 2)
@@ -50,6 +57,9 @@ internal sealed class ClosedStreams
         }
     }
 
-    /// <summary>Whether the client has skipped a stream id without using it.</summary>
+    /// <summary>
+    /// Whether the client has skipped a stream id without using it. Only the latest <c>MaxGaps</c> ranges of skipped ids are
+    /// remembered.
+    /// </summary>
     public bool WasSkipped(uint id) => _gaps.Any(gap => id >= gap.First && id <= gap.Last);
 }

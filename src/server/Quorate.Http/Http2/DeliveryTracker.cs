@@ -24,8 +24,9 @@ internal sealed class DeliveryTracker(OutgoingFrameBuffer writer)
 
     private long? _lastDataAt;
 
-    // These are offsets in the data of all responses: what was written, what a ping follows, and what the client has confirmed.
-    // Such a ping carries its offset as a negative number, which distinguishes it from the keepalive pings.
+    // These are offsets in the data of all responses: how much was written, how much was written before the latest ping of Probe,
+    // and how much the client has confirmed or is assumed to have received after a long pause. Such a ping carries its offset as
+    // a negative number, which distinguishes it from the keepalive pings.
     private long _written;
     private long _pinged;
     private long _delivered;
@@ -48,8 +49,9 @@ internal sealed class DeliveryTracker(OutgoingFrameBuffer writer)
     public bool HasProgressed(TimeSpan patience) => Environment.TickCount64 - _lastDataAt < patience.TotalMilliseconds;
 
     /// <summary>
-    /// Returns whether recent data may still be in transit. If so, it also writes a ping after that data, unless there is one
-    /// already.
+    /// Returns whether response data may still be in transit: at least <c>MinAwaited</c> bytes are unconfirmed, and the last were
+    /// written within a share of <c>patience</c> that grows with their number. If so, it also writes a ping after that data,
+    /// unless there is one already.
     /// </summary>
     public bool Probe(TimeSpan patience)
     {

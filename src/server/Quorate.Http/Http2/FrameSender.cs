@@ -85,7 +85,10 @@ internal sealed class FrameSender
         DeferredActionBatch.Do(next);
     }
 
-    /// <summary>Completes when everything written so far is sent, or when the client has disconnected.</summary>
+    /// <summary>
+    /// Completes when the sending that <c>Send</c> has started has emptied the output buffer, or when the connection has broken.
+    /// It completes at once if no sending is in progress.
+    /// </summary>
     public Task WaitUntilSentAsync()
     {
         lock (_gate)
@@ -179,7 +182,11 @@ internal sealed class FrameSender
         }
     }
 
-    /// <summary>Adjusts the reservation to the unsent output. Returns false if there is too much of it.</summary>
+    /// <summary>
+    /// Adjusts the reservation to the unsent output, or discards that output if the connection is broken. Returns false if the
+    /// connection must be closed: the output buffer has reached <c>MaxUnsent</c>, or the budget refuses an amount above
+    /// <c>OrdinaryUnsent</c>.
+    /// </summary>
     private bool TryCountUnsent()
     {
         if (_isBroken)
@@ -193,8 +200,9 @@ internal sealed class FrameSender
     }
 
     /// <summary>
-    /// Called when the budget has evicted the reservation. Only closing the connection would free the output. That is done unless
-    /// the amount is ordinary and the client is still reading, in which case a new reservation begins.
+    /// Called when the budget has evicted the reservation. Only closing the connection would free the unsent output. The
+    /// connection stays open, with a new reservation, if that output is within <c>OrdinaryUnsent</c> and no send has been waiting
+    /// for the client for <c>MemoryBudget.StallTime</c>.
     /// </summary>
     private void Evict()
     {

@@ -28,15 +28,19 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     public const int SmallResponse = 4096;
 
     /// <summary>
-    /// The received part of an incomplete request message; null if there is none. If the budget evicts it, the rest of the
-    /// request is ignored.
+    /// The buffer that collects a request message which arrives in pieces; null before the first piece, and between the messages
+    /// of a stream. If the budget evicts it, the call is refused, and the rest of the request is ignored.
     /// </summary>
     private BudgetedBuffer? _part;
 
-    /// <summary>The size of the incomplete message in bytes, including its prefix; 0 until the prefix has arrived.</summary>
+    /// <summary>
+    /// The size in bytes of the message that <c>_part</c> collects, including its prefix; 0 until the prefix has arrived.
+    /// </summary>
     private long _announced;
 
-    /// <summary>The reservation for the response body that is being sent; null if that body needs none.</summary>
+    /// <summary>
+    /// The reservation that <c>Hold</c> has made for the latest response body; null if there was none, or it needed none.
+    /// </summary>
     private Reservation? _held;
 
     private bool _isDropped;
@@ -64,7 +68,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     /// <summary>Whether the response headers were written.</summary>
     public abstract bool HasBegun { get; }
 
-    /// <summary>Cancelled when the client cancels the request or disconnects.</summary>
+    /// <summary>Cancelled when the client cancels the request, the connection ends, or the server aborts the request.</summary>
     public abstract CancellationToken Aborted { get; }
 
     /// <summary>Whether <see cref="Aborted"/> is cancelled.</summary>
@@ -118,8 +122,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     public abstract Task WaitUntilSentAsync();
 
     /// <summary>
-    /// Charges a response body that is in memory as a whole to the budget, until the result is disposed. Returns null if the body
-    /// needs no reservation.
+    /// Charges a response body that is in memory as a whole to the budget, until the result is disposed. Returns null, and
+    /// charges nothing, if the body is small or is produced while it is sent, or if the stream is resumable, in which case its
+    /// handler charges the body.
     /// </summary>
     /// <exception cref="Grpc.Core.RpcException">Memory is short.</exception>
     public Reservation? Hold(IBody body)
@@ -171,7 +176,10 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     private static long LengthOf(ReadOnlySpan<byte> frame) =>
         PrefixLength + (long)BinaryPrimitives.ReadUInt32BigEndian(frame[1..]);
 
-    /// <summary>Collects the request of a unary call. The window opens for the rest of it when the call is admitted.</summary>
+    /// <summary>
+    /// Collects the request of a unary call from its pieces, and starts the call after the last one. Once the size is known, the
+    /// call asks the memory budget for admission. Only when that is granted does the flow-control window open for the rest.
+    /// </summary>
     private void ReceivePart(GrpcMethod method, ReadOnlySpan<byte> piece, bool isLast)
     {
         bool wasAnnounced = _announced > 0;
@@ -215,9 +223,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
                 return;
             }
 
-            // Reopen the window for most of the message as soon as its size is known, or a message larger than the window could
-            // never be completed. Only a small rest is withheld until the handler has read the message, which slows a client that
-            // sends faster than the handler reads.
+            // Reopen the flow-control window for the message as soon as its size is known, or a message larger than the window
+            // could never be completed. Only a small amount, "unread", is withheld until the handler has read the message, which
+            // slows a client that sends faster than the handler reads.
             int unread = (int)Math.Min(_announced, ReceiveWindows.NarrowWindow / 2);
             Refill(wasAnnounced ? 0 : (int)_announced - unread);
             if (_part!.Length == _announced && _part.Take() is { } frame)

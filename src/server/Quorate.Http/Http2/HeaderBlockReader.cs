@@ -10,7 +10,7 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
 {
     /// <summary>
     /// The maximum size of a header block in bytes, over all its frames. A block may exceed the limit for header fields but must
-    /// still be decoded, because it can change the connection's table.
+    /// still be decoded, because it can change the connection's HPACK table, on which later blocks depend.
     /// </summary>
     private const int MaxBlock = 1 << 20;
 
@@ -26,7 +26,10 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     /// <summary>Whether the current block is the end of its request.</summary>
     public bool EndsStream { get; private set; }
 
-    /// <summary>Whether the current block makes its stream depend on itself, which is an error.</summary>
+    /// <summary>
+    /// Whether the priority fields of the latest HEADERS frame name the frame's own stream as its dependency, which is a protocol
+    /// error.
+    /// </summary>
     public bool DependsOnItself { get; private set; }
 
     /// <summary>Adds a HEADERS or CONTINUATION frame. Returns true, and the block, if the frame completes the block.</summary>
@@ -65,8 +68,8 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     public void Drop() => _pieces?.Dispose();
 
     /// <summary>
-    /// Decodes the headers of a request. Calls of a client usually begin with the same bytes. As long as the table has not
-    /// changed, the previous result is reused.
+    /// Decodes the headers of a request. Successive calls of a client usually have identical header blocks, so the previous
+    /// result is reused if the block is the same and the HPACK table has not changed.
     /// </summary>
     public RequestHead DecodeHead(ReadOnlySpan<byte> block)
     {

@@ -3,7 +3,8 @@ using System.Buffers;
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// A header field. All requests that refer to the same entry of a connection's table share the object, so it is validated once.
+/// A header field. All requests that refer to the same entry of a connection's HPACK table share the object, so it is validated
+/// once.
 /// </summary>
 internal sealed record HeaderField(string Name, string Value)
 {

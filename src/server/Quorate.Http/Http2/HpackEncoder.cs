@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 internal sealed class HpackEncoder
 {
     /// <summary>
-    /// The maximum size of the headers or trailers of a successful gRPC response in bytes, including a change of the table size.
+    /// The most bytes that <c>WriteGrpcHead</c> or <c>WriteGrpcTail</c> writes, including a change of the table size.
     /// </summary>
     public const int MaxGrpcSize = 32;
 
@@ -71,8 +71,8 @@ internal sealed class HpackEncoder
             return length;
         }
 
-        // WriteGrpcHead assumes that these two fields come after the content type in the client's table. So they are added to the
-        // table only once the content type is there.
+        // WriteGrpcHead assumes that grpc-status and grpc-message are added after the content type in the client's table. So they
+        // are added to the table only once the content type is there.
         _hasTail = _usesTable && _hasContentType;
         byte way = _hasTail ? Added : (byte)0;
         block[length++] = way;

@@ -65,8 +65,8 @@ internal sealed class Http2Connection
     public ResponseWriter Responses { get; }
 
     /// <summary>
-    /// Handles requests until either side closes the connection. It never stops reading: the next frame may be the data, the
-    /// cancellation or the window that a running call waits for.
+    /// Handles requests until either side closes the connection. It does not pause reading while calls are busy, because the next
+    /// frame may be the data, the cancellation or the window update that a running call waits for.
     /// </summary>
     public async Task RunAsync()
     {
@@ -146,8 +146,8 @@ internal sealed class Http2Connection
     }
 
     /// <summary>
-    /// Processes all complete frames in the input buffer. Responses that are ready at once are sent together. It stops early if
-    /// the connection's turn is over.
+    /// Processes all complete frames in the input buffer. Responses that are ready at once are sent together. It stops early when
+    /// <c>FrameReader.IsTurnOver</c> says that the connection must yield its thread.
     /// </summary>
     private void ProcessFrames()
     {
@@ -346,7 +346,7 @@ internal sealed class Http2Connection
     }
 
     /// <summary>Pings a silent client, and closes the connection if it does not answer in time.</summary>
-    /// <returns>The time of the next check.</returns>
+    /// <returns>The time of the next check, as a value of <c>Environment.TickCount64</c>.</returns>
     private long CheckAlive(long now)
     {
         switch (_keepAlive.Check(now))
@@ -367,7 +367,10 @@ internal sealed class Http2Connection
         return _keepAlive.NextCheck;
     }
 
-    /// <summary>Tells the client to open no more streams. After an error, the connection is closed as well.</summary>
+    /// <summary>
+    /// Sends a GOAWAY frame, which tells the client to open no more streams. Without an error, it is sent only if the connection
+    /// is not closing yet. After an error, the caller closes the connection.
+    /// </summary>
     private void GoAway(Http2Error error, string reason)
     {
         lock (_gate)
@@ -385,8 +388,8 @@ internal sealed class Http2Connection
     }
 
     /// <summary>
-    /// Called when the server shuts down. Accepts no more calls, and ends calls that have no end of their own, so that their
-    /// clients connect to another member.
+    /// Called when the server shuts down. Accepts no more calls, and cancels the <c>Stopping</c> token of each open call. Calls
+    /// that would never end by themselves, such as watches, then end, so that their clients connect to another member.
     /// </summary>
     private void Shutdown()
     {
@@ -435,7 +438,7 @@ internal sealed class Http2Connection
 
     /// <summary>
     /// Reads and discards what the client still sends, for up to a second. If the socket were closed with unread data, the
-    /// operating system would reset the connection, and the client might never see the reason.
+    /// operating system would reset the connection, and the client might never see the GOAWAY frame with the error.
     /// </summary>
     private async Task LingerAsync()
     {

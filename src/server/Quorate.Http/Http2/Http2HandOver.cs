@@ -8,7 +8,8 @@ internal static class Http2HandOver
 {
     /// <summary>Hands over the HTTP/2 connections of an endpoint, and leaves all others to Kestrel.</summary>
     /// <param name="find">
-    /// Returns the server; null as long as it does not exist, because the endpoint may be created first.
+    /// Returns the server, or null if it does not exist yet, because the endpoint may be created first. While it returns null,
+    /// new connections stay with Kestrel.
     /// </param>
     public static void Attach(ListenOptions endpoint, Func<Http2Server?> find) => endpoint.Use(next => connection =>
         find() is { } server && (endpoint.Protocols == HttpProtocols.Http2

@@ -40,8 +40,12 @@ internal sealed class Http2Server(
 
     public GrpcMethod? FindGrpcMethod(RequestHead head) => findGrpcMethod(head);
 
-    /// <summary>Whether calls are in progress, or clients are still reading their responses. May ping them to find out.</summary>
-    /// <param name="patience">The time after which a client that reads nothing no longer counts.</param>
+    /// <summary>
+    /// Whether calls are in progress, or clients are still reading their responses. May ping the clients to find out.
+    /// </summary>
+    /// <param name="patience">
+    /// The longest time since the last response data was written for which a client counts as still reading.
+    /// </param>
     public bool HasWork(TimeSpan patience) =>
         _connections.Aggregate(false, (hasWork, entry) => entry.Key.HasWork(patience) || hasWork);
 

@@ -9,8 +9,8 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     : GrpcStreamBase(head, connection.Accounts.ChargesOf(head.Token))
 {
     /// <summary>
-    /// Created on first use, either when the call asks for its token or when it is aborted. If both happen at once, a
-    /// compare-and-swap ensures that they use the same source.
+    /// The source of <c>Aborted</c>. It is created on first use, either when the call asks for its token or when it is aborted.
+    /// If both happen at once, a compare-and-swap ensures that they use the same source.
     /// </summary>
     private CancellationTokenSource? _aborted;
 
@@ -19,51 +19,66 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     public uint Id => id;
 
     /// <summary>
-    /// The number of response bytes that the client currently accepts. The connection's lock guards this property and all others
-    /// up to <see cref="IsClosed"/>.
+    /// The number of response bytes that the client currently accepts on this stream. It is negative if the client has lowered
+    /// its initial window below what was already sent. The connection's lock guards it.
     /// </summary>
     public long SendWindow { get; set; } = sendWindow;
 
-    /// <summary>The number of bytes that the client may still send.</summary>
+    /// <summary>
+    /// The number of bytes that the client may still send on this stream before that is a flow-control error. It can exceed the
+    /// announced window (see <c>ReceiveWindows.EnforcedWindow</c>). The connection's lock guards it.
+    /// </summary>
     public long ReceiveWindow { get; set; }
 
-    /// <summary>The number of bytes that were read but not yet returned to the client's window.</summary>
+    /// <summary>
+    /// The bytes by which the client's window is to be reopened, but for which no WINDOW_UPDATE was written yet. The connection's
+    /// lock guards it.
+    /// </summary>
     public long Unacknowledged { get; set; }
 
-    /// <summary>The number of bytes of the request body that have arrived.</summary>
+    /// <summary>The number of bytes of the request body that have arrived. Only the reading thread uses it.</summary>
     public long Received { get; set; }
 
-    /// <summary>The body that waits to be sent; null if there is none.</summary>
+    /// <summary>The response body that waits to be sent; null if there is none. The connection's lock guards it.</summary>
     public PendingBody? Pending { get; set; }
 
-    /// <summary>Whether the stream is in the queue of streams that can send.</summary>
+    /// <summary>
+    /// Whether the stream was put into the <c>ResponseScheduler</c>'s queue of streams that can send, and has not had its turn
+    /// since. The connection's lock guards it.
+    /// </summary>
     public bool IsQueued { get; set; }
 
     /// <summary>
-    /// Whether a message was cancelled after a part of it was sent. Nothing else may follow on the stream then.
+    /// Whether a message was cancelled after a part of it was sent. The stream is then reset instead of being ended with
+    /// trailers. The connection's lock guards this flag.
     /// </summary>
     public bool IsTorn { get; set; }
 
     /// <summary>
-    /// Whether the budget has evicted the response before any part of it was sent. Sending it then fails with a shortage of
-    /// memory.
+    /// Whether a unary response was broken off for lack of memory before any part of its body was sent. Sending the body then
+    /// fails with RESOURCE_EXHAUSTED. The connection's lock guards this flag.
     /// </summary>
     public bool IsEvicted { get; set; }
 
-    /// <summary>Whether the client has sent its whole request.</summary>
+    /// <summary>
+    /// Whether no more of the request is expected, because the client has sent all of it or has reset the stream, or because the
+    /// connection has ended.
+    /// </summary>
     public bool HasEnded { get; set; }
 
     /// <summary>
-    /// Whether the stream's memory is counted against the listener's limit, so that closing it must release that memory.
+    /// Whether <c>StreamTable.TryCount</c> has accepted the stream, so that closing it must subtract its memory from the counts
+    /// of the listener and the connection. Only streaming and long-lived gRPC calls are counted.
     /// </summary>
     public bool IsCounted { get; set; }
 
-    /// <summary>Whether the stream is closed, so that nothing more may be written.</summary>
+    /// <summary>Whether the stream is closed, so that nothing more may be written. The connection's lock guards it.</summary>
     public bool IsClosed { get; set; }
 
     /// <summary>
     /// Whether the server is working on the call and will finish it without further events, so that a shutdown should wait for
-    /// it. That excludes streams and plain HTTP requests whose response has begun, which may last for any time.
+    /// it. That excludes a call whose response waits for the client (<c>Pending</c>), and a long-lived method. It also excludes a
+    /// streaming call or a plain HTTP request whose response has begun, because that may last for any time.
     /// </summary>
     public bool IsInProgress => IsStarted && Pending is null
         && !(Head.GrpcMethod is { } method ? method.IsLongLived || (method.IsStream && IsBegun) : IsBegun);

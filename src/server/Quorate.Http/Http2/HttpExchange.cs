@@ -75,7 +75,9 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
 
     public void ReceiveBody(ReadOnlySpan<byte> piece, bool isLast) => _body.Receive(piece, isLast);
 
-    /// <summary>Called when the client cancels the request.</summary>
+    /// <summary>
+    /// Makes further reads of an incomplete request body fail, because the stream was reset or its connection has ended.
+    /// </summary>
     public void Abort() => _body.Abort();
 
     void IHttpRequestLifetimeFeature.Abort() => Reset((int)Http2Error.Cancel);
@@ -92,7 +94,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
 
     public void DisableBuffering()
     {
-        // Nothing to do: flushed data is always sent at once.
+        // Nothing to do: flushed data is never held back, except by flow control.
     }
 
     public async Task StartAsync(CancellationToken cancellationToken = default)
@@ -160,7 +162,7 @@ internal sealed class HttpExchange : IHttpResponseFeature, IHttpResponseBodyFeat
         }
         catch (Exception)
         {
-            // If the client has cancelled the request, this does nothing.
+            // If the client has cancelled the request, the stream is closed already, and no reset is sent.
             Reset((int)Http2Error.Internal);
         }
 

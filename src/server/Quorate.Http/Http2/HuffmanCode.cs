@@ -55,7 +55,8 @@ internal static class HuffmanCode
                 count += 8;
             }
 
-            // Fill the space after the last byte with ones, like the padding.
+            // Take the next 32 bits, and fill those beyond the end of the input with ones. A string is padded with up to seven
+            // ones, so it has ended properly if fewer than 8 bits remain and all are ones.
             uint head = (uint)(bits >> 32) | (count < 32 ? uint.MaxValue >> count : 0);
             if (count < 8 && head == uint.MaxValue)
             {

@@ -1,6 +1,6 @@
 namespace Quorate.Http.Http2;
 
-/// <summary>A message body that is produced while it is sent.</summary>
+/// <summary>A message body that is read piece by piece as it is sent, so it need not be in memory as a whole.</summary>
 internal interface IBody
 {
     long Size { get; }

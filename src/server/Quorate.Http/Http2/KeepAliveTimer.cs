@@ -5,14 +5,15 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
 {
     private static readonly TimeSpan s_minIntervalWithoutCalls = TimeSpan.FromHours(2);
 
-    // The reading thread writes this time without a lock, and the check for silent clients reads it on a timer thread. An
-    // outdated value only delays a ping by a second.
+    // When the client last sent anything. The thread that reads the connection writes this time without a lock, and Check reads
+    // it on a timer thread.
     private long _lastReceivedAt = Environment.TickCount64;
 
-    // Only the timer thread uses this field.
+    // When the last keepalive ping was sent; 0 before the first. Only Check uses this field, on the timer thread.
     private long _pingSentAt;
 
-    // Only the reading thread uses these two fields.
+    // When the client last sent a ping, and how many of its pings came too early. Only the thread that reads the connection uses
+    // these two fields.
     private long? _lastClientPingAt;
     private int _earlyPings;
 
@@ -24,7 +25,10 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
         Disconnect,
     }
 
-    /// <summary>The time before which a <see cref="Check"/> is needless. It is in the past while a ping is unanswered.</summary>
+    /// <summary>
+    /// The <c>Environment.TickCount64</c> before which a <see cref="Check"/> is needless. It is in the past while a ping is
+    /// unanswered, so the checks continue until the client answers or times out.
+    /// </summary>
     public long NextCheck => Volatile.Read(ref _lastReceivedAt) + (long)limits.KeepAliveInterval.TotalMilliseconds;
 
     /// <summary>Restarts the time for which the client has been silent.</summary>

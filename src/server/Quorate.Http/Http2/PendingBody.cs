@@ -15,6 +15,9 @@ internal sealed class PendingBody(IBody body, bool isLast)
     /// <summary>The exception that was thrown while the body was read; null if there was none.</summary>
     public Exception? Error { get; set; }
 
-    /// <summary>Completed when the body is sent; null if nobody waits for that.</summary>
+    /// <summary>
+    /// Completes when the whole body is in the output buffer, and fails or is cancelled if sending is given up. It is null if the
+    /// sender did not have to wait.
+    /// </summary>
     public TaskCompletionSource? Done { get; set; }
 }

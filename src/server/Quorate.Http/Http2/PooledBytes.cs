@@ -9,8 +9,8 @@ namespace Quorate.Http.Http2;
 internal static class PooledBytes
 {
     /// <summary>
-    /// The size in bytes of the largest pooled array. After a burst of large messages, the pool would keep dozens of larger
-    /// arrays for hours.
+    /// The size in bytes of the largest pooled array. If larger ones were pooled too, then after a burst of large messages the
+    /// pool would keep dozens of larger arrays for hours.
     /// </summary>
     public const int MaxPooled = 256 * 1024;
 

@@ -45,10 +45,16 @@ internal sealed class ReceiveWindows(OutgoingFrameBuffer writer, StreamTable str
     /// </summary>
     public long ConnectionWindow { get; private set; } = LeastWindow(share);
 
-    /// <summary>The initial window of each stream in bytes. A request of this size needs no round trip.</summary>
+    /// <summary>
+    /// The initial window of each stream in bytes. A client can send a request of this size without waiting for a WINDOW_UPDATE
+    /// of its stream.
+    /// </summary>
     public int InitialWindow => _isNarrow ? NarrowWindow : _wideWindow;
 
-    /// <summary>The bytes that a new stream may send before it gets a WINDOW_UPDATE.</summary>
+    /// <summary>
+    /// The bytes that the server accepts on a new stream before it has sent a WINDOW_UPDATE for it. This can exceed
+    /// <c>InitialWindow</c>, because the client may have sent data before it learned of a smaller window.
+    /// </summary>
     public int EnforcedWindow => Math.Max(_wideWindow, StreamWindow);
 
     /// <summary>
@@ -94,7 +100,8 @@ internal sealed class ReceiveWindows(OutgoingFrameBuffer writer, StreamTable str
     }
 
     /// <summary>
-    /// Returns bytes to the window of a stream. Once they add up to half of it, tells the client and returns true.
+    /// Returns bytes to the window of a stream. Once they add up to half of <c>InitialWindow</c>, writes a WINDOW_UPDATE and
+    /// returns true, unless the stream is closed or its request has ended.
     /// </summary>
     public bool Refill(Http2Stream stream, int count)
     {

@@ -18,7 +18,8 @@ internal sealed class RequestBody(Http2Stream stream) : PipeReader
     private long _ahead;
 
     /// <summary>
-    /// The bytes by which the window may still grow. It grows as the body is read, so that a long body needs few round trips.
+    /// The bytes by which the stream's flow-control window may still grow. Until they are used up, each byte that is read reopens
+    /// the window by two, so that a long body needs few round trips.
     /// </summary>
     private int _growth = 1 << 20;
     private bool _hasEnded;

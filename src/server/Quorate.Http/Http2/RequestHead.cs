@@ -3,7 +3,9 @@ using Quorate.Http.Callers;
 
 namespace Quorate.Http.Http2;
 
-/// <summary>The headers of a request. Requests of a connection whose headers have the same bytes share one object.</summary>
+/// <summary>
+/// The headers of a request. Successive requests of a connection may share one object if their header blocks have the same bytes.
+/// </summary>
 internal sealed class RequestHead
 {
     /// <summary>The memory of a field in bytes, apart from its characters.</summary>
@@ -43,7 +45,7 @@ internal sealed class RequestHead
 
         (Method, Path, Scheme) = (method ?? "", path ?? "", scheme ?? "");
 
-        // Clients of etcd 3.4 send the endpoint including its scheme.
+        // Clients of etcd 3.4 send their endpoint as the authority, including its scheme, so remove that scheme.
         authority ??= "";
         int schemeEnd = authority.IndexOf("://", StringComparison.Ordinal);
         Authority = schemeEnd < 0 ? authority : authority[(schemeEnd + 3)..];
@@ -114,7 +116,10 @@ internal sealed class RequestHead
         return isFirst;
     }
 
-    /// <summary>Stores what a field says about the body. Returns false if the value is invalid.</summary>
+    /// <summary>
+    /// Stores the value of a content-length or expect field, and ignores other fields. Returns false if the length is not a
+    /// number, or contradicts an earlier one.
+    /// </summary>
     private bool ReadBodyHeaders(HeaderField field)
     {
         if (field.Name == "content-length")

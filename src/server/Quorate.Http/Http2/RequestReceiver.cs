@@ -216,7 +216,8 @@ internal sealed class RequestReceiver(
             return;
         }
 
-        // The text is in a header, because a body might have to wait for the client, and would hold memory.
+        // Put the error message into a header, because a body might have to wait for the client, and would hold memory meanwhile.
+        // The gRPC status 8 is RESOURCE_EXHAUSTED.
         const int TooManyRequests = 429;
         stream.End(TooManyRequests, [new("grpc-status", "8"), new("grpc-message", MemoryBudget.ShortageText)]);
     }
@@ -262,8 +263,8 @@ internal sealed class RequestReceiver(
     }
 
     /// <summary>
-    /// Handles a frame for a stream that is not open. Either the client sent it before it knew that the stream was closed, or it
-    /// violates the protocol; then this throws (RFC 9113 §5.1).
+    /// Handles a frame for a stream that is not open. The frame is ignored if the client may have sent it before it knew that the
+    /// stream was closed. Any other such frame violates the protocol, and this method throws (RFC 9113 §5.1).
     /// </summary>
     private void CheckLate(uint id, bool endsStream)
     {
@@ -289,7 +290,8 @@ internal sealed class RequestReceiver(
     /// <summary>Opens a stream. Returns null if the connection accepts no more streams.</summary>
     private Http2Stream? Open(uint id, RequestHead head)
     {
-        // Only this thread changes the initial window. Finding the account may verify a token, so it is done without the lock.
+        // Create the stream without the lock, because its constructor finds the caller's account, which may verify a token.
+        // Reading the two windows is safe here, because only this thread changes them.
         var stream = new Http2Stream(connection, id, head, scheduler.InitialWindow) { ReceiveWindow = windows.EnforcedWindow };
         lock (gate)
         {

@@ -39,7 +39,7 @@ internal sealed class ResponseBody(Http2Stream stream, Func<CancellationToken, T
 
             if (_written.Capacity > Kept)
             {
-                // Release the memory, because there may be thousands of idle streams.
+                // Drop a large buffer instead of reusing it, because thousands of idle streams might each keep one.
                 _written = new ArrayBufferWriter<byte>();
             }
             else
@@ -70,7 +70,8 @@ internal sealed class ResponseBody(Http2Stream stream, Func<CancellationToken, T
         }
         catch (RpcException shortage)
         {
-            // The status is sent already, so the handler cannot report the error.
+            // Memory for the body is short. The HTTP status is sent already, so the handler cannot report the error, and the
+            // stream is reset instead.
             stream.BreakOff();
             throw new OperationCanceledException("the call has ended", shortage);
         }

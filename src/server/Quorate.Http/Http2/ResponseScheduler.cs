@@ -121,7 +121,8 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
                 continue;
             }
 
-            // A single stream may use all the room at once.
+            // While other streams wait, a stream gets one frame per turn. If none waits, it may fill all the room in the output
+            // buffer at once.
             int room = Math.Min(_maxUnsent - writer.Length, _ready.Count == 0 ? int.MaxValue : Http2Frame.MaxPayload);
             long count = Math.Min(Math.Min(pending.Left, room), Math.Min(_window, stream.SendWindow));
             try
@@ -134,7 +135,8 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
             }
             catch (Exception error)
             {
-                // The body could not be read. While no part of it has gone out, the call can still report the error.
+                // The body could not be read. If no part of it has gone out, the call can still report the error to the client.
+                // If a part has, only a reset tells the client that the message is incomplete.
                 pending.Error = error;
                 stream.Pending = null;
                 if (pending.HasBegun)

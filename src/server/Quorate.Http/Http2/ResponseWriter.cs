@@ -139,7 +139,8 @@ internal sealed class ResponseWriter(
 
     /// <summary>
     /// Sends header fields: the headers of a response, its trailers, or both in one block if there is no body. With
-    /// <c>isLast</c>, they end the stream. If a message was cut off before them, the stream is reset instead.
+    /// <c>isLast</c>, they end the stream. If a message was cut off before such final fields, the stream is reset instead. On a
+    /// closed stream nothing is written.
     /// </summary>
     public void SendFields(Http2Stream stream, int? status, IEnumerable<KeyValuePair<string, string>> fields, bool isLast)
     {
@@ -177,8 +178,8 @@ internal sealed class ResponseWriter(
     }
 
     /// <summary>
-    /// Ends a response for lack of memory. If no part of a unary response has gone out, its sending fails, so that the call can
-    /// tell the client why. Otherwise the stream is reset.
+    /// Ends a response for lack of memory. If no part of a unary gRPC response has gone out, its sending fails, so that the call
+    /// can tell the client why. In all other cases the stream is reset.
     /// </summary>
     public void BreakOff(Http2Stream stream)
     {

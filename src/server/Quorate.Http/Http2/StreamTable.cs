@@ -25,7 +25,10 @@ internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer
 
     public void Add(Http2Stream stream) => _open.Add(stream.Id, stream);
 
-    /// <summary>Counts a new stream against the listener's limit until it closes. This needs no lock.</summary>
+    /// <summary>
+    /// Counts the memory of a new stream against the listener's limit, if there is one, until the stream closes. Returns false if
+    /// the stream does not fit. Unlike the other methods, this one is called without the connection's lock.
+    /// </summary>
     public bool TryCount(Http2Stream stream)
     {
         stream.IsCounted = limit?.TryAddStream(server.StreamSize) ?? true;

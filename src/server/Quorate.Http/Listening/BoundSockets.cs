@@ -71,7 +71,8 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
             socket.Listen(int.MaxValue);
             if (place is IPEndPoint { Port: 0 } && socket.LocalEndPoint is IPEndPoint chosen)
             {
-                // Keep the address as given, because the server looks up its socket under the same address.
+                // Take only the port from the socket, and keep the IP address as given. The server later looks the socket up by
+                // the URL with the chosen port, which has that same address.
                 place = new IPEndPoint(((IPEndPoint)place).Address, chosen.Port);
                 _chosen.Add((url.Text, $"{url.Text[..^1]}{chosen.Port}"));
             }
@@ -153,7 +154,7 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
 
     /// <summary>
     /// Sets the time after which the operating system closes a connection whose other side acknowledges no data
-    /// (TCP_USER_TIMEOUT, RFC 5482).
+    /// (TCP_USER_TIMEOUT, RFC 5482). It has an effect only on Linux.
     /// </summary>
     public static void LimitSilence(Socket socket, TimeSpan time)
     {

@@ -66,7 +66,8 @@ internal sealed class ConnectionAcceptor
             }
             catch (Exception error) when (error is SocketException or OutOfMemoryException)
             {
-                // The client has already disconnected, or the system has no room for another socket.
+                // The client has already disconnected, or the system has no room for another socket. Pause before the next
+                // attempt, so that a lasting shortage does not make this loop spin.
                 await Task.Delay(ConnectionLimit.Pause).ConfigureAwait(false);
             }
         }

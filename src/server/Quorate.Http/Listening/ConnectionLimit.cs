@@ -6,10 +6,10 @@ using Quorate.Server.Logging;
 namespace Quorate.Http.Listening;
 
 /// <summary>
-/// Limits the number of open connections of one kind. Further ones wait in the operating system's queue. So the process keeps
-/// memory and file descriptors for its own work, for its peers and for probes. It is thread-safe.
+/// Limits the number of open connections of one kind: client, peer or metrics. Further ones wait in the operating system's queue.
+/// So the process keeps memory and file descriptors for its own work, for its peers and for probes. It is thread-safe.
 /// </summary>
-/// <param name="most">The limit if memory is ample.</param>
+/// <param name="most">The maximum number of connections, however many would fit into memory.</param>
 internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long most, EtcdLog log)
 {
     /// <summary>The number of file descriptors that are not available to clients; the same as in etcd.</summary>

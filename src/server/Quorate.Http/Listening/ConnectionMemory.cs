@@ -10,13 +10,14 @@ namespace Quorate.Http.Listening;
 internal sealed class ConnectionMemory(HeapPlan plan)
 {
     /// <summary>
-    /// This many connections are allowed however short memory is. New streams must also leave room for this many further
-    /// connections.
+    /// This many connections are allowed however short memory is. Beyond their own guaranteed minimum, new streams must also
+    /// leave room for this many further connections.
     /// </summary>
     public const int Least = 256;
 
     // The measured memory of one connection in bytes: on the heap without TLS, on the heap with TLS, and in total with TLS, most
-    // of which is OpenSSL's and outside the heap. The last two are added during a handshake, and for HTTP/1.1.
+    // of which is OpenSSL's and outside the heap. HandshakeExtra is added during a TLS handshake, and Http1Extra for an HTTP/1.1
+    // connection.
     private const long PlainHeap = 8 << 10;
     private const long TlsHeap = 14 << 10;
     private const long TlsTotal = 36 << 10;
@@ -37,7 +38,7 @@ internal sealed class ConnectionMemory(HeapPlan plan)
 
     public bool HasTls { get; set; }
 
-    /// <summary>The number of connections that fit now, including the open ones.</summary>
+    /// <summary>The number of connections that fit now, including the open ones; at least <c>Least</c>.</summary>
     public long Capacity => Math.Max(Least, CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)));
 
     public long HeapOfOne => HasTls ? TlsHeap : PlainHeap;

@@ -28,7 +28,9 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
     private readonly List<ConnectionHeapBytes> _closing = [];
     private readonly Lock _round = new();
 
-    /// <summary>Gives a new connection its <see cref="ConnectionHeapBytes"/> as a feature.</summary>
+    /// <summary>
+    /// Makes a new connection a candidate for being closed, and adds its <see cref="ConnectionHeapBytes"/> to its features.
+    /// </summary>
     /// <param name="bytes">The memory of the connection without its streams.</param>
     public void Track(ConnectionContext connection, long bytes)
     {
@@ -70,8 +72,8 @@ internal sealed class ConnectionShedder(Func<long> room, EtcdLog log)
         List<Candidate> candidates = Rank();
         long held = candidates.Sum(each => each.Bytes);
 
-        // Always leave the clients most of their guaranteed minimum. If they hold less than that, the shortage has another cause,
-        // such as the watchers of a hosting program.
+        // Stop closing connections once they hold no more than seven eighths of the minimum that the heap plan guarantees to
+        // clients. If they hold so little, the shortage has another cause, such as the watchers of a hosting program.
         long kept = Math.Max(HeapPlan.LeastClientBytes / 8 * 7, held - bytes - (held / ExtraDivisor));
         int count = 0;
         while (held > kept)

@@ -21,8 +21,8 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
 
     /// <summary>
     /// While this is set, flushes complete at once and send nothing. TLS flushes after each record, so this lets several records
-    /// leave in one system call. The writer then sends them with <see cref="TrySend"/>, or with a flush after it has cleared the
-    /// flag.
+    /// leave in one system call. Whoever has set the flag then sends them with <see cref="TrySend"/>, or with a flush after it
+    /// has cleared the flag.
     /// </summary>
     public bool IsCorked { get; set; }
 
@@ -139,7 +139,8 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
         _isBroken = true;
         Replace([], 0);
 
-        // The thread that flushes may hold a lock of Kestrel that the abort needs.
+        // Abort the connection on the thread pool, because the thread that flushes may hold a lock of Kestrel that the abort
+        // needs.
         ThreadPool.UnsafeQueueUserWorkItem(static abort => abort(), abort, preferLocal: false);
     }
 

@@ -7,8 +7,9 @@ namespace Quorate.Http.Listening;
 
 /// <summary>
 /// Lets an HTTP/1.1 client receive its response after it has closed its sending side. Kestrel would treat that as a disconnect,
-/// and drop the rest of the response. The server cannot tell the two cases apart, so a call that has not begun to respond, and
-/// any stream, is still cancelled, as in etcd. Otherwise a client that is gone could be granted a lock.
+/// and drop the rest of the response. The server cannot tell a half-close from a disconnect, so a call that has not begun to
+/// respond, and any stream, is still cancelled, as in etcd. If such calls continued, a client that is gone could be granted a
+/// lock.
 /// </summary>
 internal sealed class HalfClose
 {
@@ -79,7 +80,7 @@ internal sealed class HalfClose
     {
         if (_connection.Features.Get<IConnectionSocketFeature>() is { Socket.Connected: false })
         {
-            // The connection was reset or aborted.
+            // The socket is no longer connected, so this is not a half-close: the connection was reset or aborted.
             _disconnected.Cancel();
             return;
         }

@@ -37,7 +37,10 @@ internal sealed class Http2ConnectionGroup(Supervisor supervisor) : DefaultConne
         _ => next(connection),
     };
 
-    /// <summary>Takes a connection over, and closes it after its task. Returns false if the group is closing.</summary>
+    /// <summary>
+    /// Takes a connection over from Kestrel, and closes it when the task <c>serving</c> has ended. Returns false if the group is
+    /// closing.
+    /// </summary>
     public bool TryAdd(DetachableConnection connection, Check check, Task serving)
     {
         lock (_gate)
