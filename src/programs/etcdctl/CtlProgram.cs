@@ -148,7 +148,7 @@ internal static class CtlProgram
         flags.Validate();
         using var context = new CtlContext(command, flags, positional, dashes, environment);
 
-        // Loading the system's certificate authorities is slow. If the flags name the cluster's CAs, they are needed only to
+        // Loading the system's CAs is slow. If the flags name the cluster's own CAs, those of the system are needed only to
         // verify the destination of "make-mirror" or a web proxy that uses TLS.
         if (ConnectionFlags.HasOwnAuthorities(flags) && !MirrorCommand.All.Contains(command) && !context.Proxies.UsesTls)
         {
@@ -212,7 +212,10 @@ internal static class CtlProgram
         return true;
     }
 
-    /// <summary>Prints the flags of etcd in the form of environment variables (spec 07 §3.3).</summary>
+    /// <summary>
+    /// For --debug, prints the values of the global flags that Go's etcdctl also has, in the form of environment variables (spec
+    /// 07 §3.3).
+    /// </summary>
     private static void PrintFlags(FlagSet flags, CtlCommand command, IReadOnlyDictionary<string, string> environment)
     {
         IEnumerable<string> lines = CtlFlags.Define().All

@@ -7,7 +7,10 @@ using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdutl;
 
-/// <summary>The program etcdutl: work on the files of a member that does not run (spec 07 §12), and backups.</summary>
+/// <summary>
+/// The program etcdutl. It works on the files of a stopped member (spec 07 §12), makes and restores backups, and lists and undoes
+/// changes to keys.
+/// </summary>
 internal static class UtlProgram
 {
     public const string Version = "3.7.1";

@@ -9,6 +9,8 @@ namespace Quorate.Auth;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record AuthOptions(string Token, TimeSpan SimpleTokenTtl, int BcryptCost)
 {
-    /// <summary>Returns the memory that simple tokens may take; null for no limit.</summary>
+    /// <summary>
+    /// A function that returns how many bytes of memory all simple tokens together may take; null for no limit.
+    /// </summary>
     internal Func<long>? MaxTokenBytes { get; init; }
 }

@@ -8,9 +8,9 @@ namespace Quorate.Auth;
 public sealed partial class AuthStore
 {
     /// <summary>
-    /// Checks that the caller has the root role, and that the token is not older than the last change of users or roles. Only the
-    /// member that receives the call checks the token's age. When an entry is applied, only the role counts, as on etcd's
-    /// members.
+    /// Checks that the caller has the root role, and that its token is not outdated by a change of users or roles (see
+    /// <c>CheckAge</c>). Only the member that receives a call checks the token's age in this way. When an administrative entry is
+    /// applied, only the role counts, as on etcd's members.
     /// </summary>
     public void CheckAdmin(AuthInfo? caller)
     {
@@ -93,8 +93,8 @@ public sealed partial class AuthStore
     }
 
     /// <summary>
-    /// Whether a user may lack permission for some key, which is so if auth is on and the user does not have the root role. If
-    /// not, the keys of a lease need not be collected for a check.
+    /// Whether a user may lack permission for some key, which is so if auth is on and the user does not have the root role. For
+    /// any other user, the keys of a lease need not be collected for a check.
     /// </summary>
     internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
 
@@ -123,7 +123,8 @@ public sealed partial class AuthStore
     public void CheckWrite(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: true);
 
     /// <summary>
-    /// A put with a lease affects when the lease's other keys are deleted, so it needs permission to write those keys too.
+    /// Checks the permissions for a put. A put with a lease affects when the lease's other keys are deleted, so it needs
+    /// permission to write those keys too.
     /// </summary>
     private void CheckPut(AuthInfo? caller, PutRequest request, Func<long, IReadOnlyList<byte[]>> keysOfLease)
     {
@@ -191,8 +192,8 @@ public sealed partial class AuthStore
     }
 
     /// <summary>
-    /// Checks the permission for each of some keys, for example those of a lease. A user with the root role always passes, even
-    /// with an old token.
+    /// Checks that the caller may read, or write, each of the given keys, for example those of a lease. A user with the root role
+    /// always passes, even with an old token.
     /// </summary>
     public void CheckKeys(AuthInfo? caller, IEnumerable<byte[]> keys, bool writes)
     {

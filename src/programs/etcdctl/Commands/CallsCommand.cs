@@ -77,7 +77,8 @@ internal static class CallsCommand
             throw CommandException.BadArguments("calls takes at most one key");
         }
 
-        // The global flag --key names a private key. Without a certificate, the user can only mean a key of the store.
+        // The global flag --key names the private key of a TLS certificate. Without --cert it is useless for that, so the user
+        // must mean the key whose calls are to be shown.
         if (context.Arguments.Count == 0 && context.Flags.IsSet(ConnectionFlags.Key)
             && context.Flags.Get(ConnectionFlags.Cert).Length == 0)
         {

@@ -25,7 +25,7 @@ internal static class CheckCommands
 
     private const int PairSize = 1024;
 
-    /// <summary>The time limit for deleting the keys of an interrupted check.</summary>
+    /// <summary>How long "check perf" waits for the deletion of its test keys after a signal has interrupted it.</summary>
     private static readonly TimeSpan s_cleanupTimeout = TimeSpan.FromSeconds(5);
 
     public static readonly IReadOnlyList<CtlCommand> All =

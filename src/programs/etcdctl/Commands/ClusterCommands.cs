@@ -11,8 +11,9 @@ using Quorate.Transport.Tls;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
-/// The command "cluster init". It asks one waiting member to found a cluster of one, and waits until the others have joined it.
-/// That member decides whether it is safe, so this command may be interrupted, repeated, or run twice at once.
+/// The command "cluster init". Members that were started with --join and without data wait for it. It asks one of them to found a
+/// cluster of one, and waits until the others have joined. The member that is asked decides whether founding is safe, so this
+/// command may be interrupted, repeated, or run twice at once.
 /// </summary>
 internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
 {
@@ -41,7 +42,10 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
     private EtcdClient? _client;
     private bool _hasSeenCluster;
 
-    /// <summary>How many voters the cluster will have; 0 until a member has agreed to found it.</summary>
+    /// <summary>
+    /// How many voters the new cluster will have, according to the member that has agreed to this command's request to found it.
+    /// It is 0 until then, and stays 0 if the cluster exists already.
+    /// </summary>
     private int _voters;
 
     public ValueTask DisposeAsync() => _client?.DisposeAsync() ?? default;
@@ -131,8 +135,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         _hasSeenCluster = true;
         string[] voters = [.. listed.Members.Where(member => !member.IsLearner).Select(member => member.Name).Order()];
 
-        // The founder tells the expected number of voters only to the command that asked it to found the cluster. A later run
-        // estimates that number as the cluster's size minus the learners that have started.
+        // The founder tells the expected number of voters only to the command that asked it to found the cluster. A run that has
+        // not asked estimates the number as --size minus the learners that have started, which are those that have a name.
         long expected = _voters > 0 ? _voters
             : context.Flags.Get(s_size) - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
         if (voters.Length < expected)
@@ -163,7 +167,10 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         return null;
     }
 
-    /// <summary>Returns what to tell the operator. A read-only working directory does not make the command fail.</summary>
+    /// <summary>
+    /// Writes a profile for root unless the file exists, and returns the message for the operator. If the file cannot be written,
+    /// as in a read-only working directory, the command fails only if the user has set --profile-out.
+    /// </summary>
     private string WriteProfile(CertificateAuthority issuer, string path, string[] urls)
     {
         const string Advice = "`etcdctl cluster issue root` writes a new profile.";
@@ -202,7 +209,10 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         return status == HttpStatusCode.BadRequest ? throw new CommandException(ExitCodes.Error, text) : text;
     }
 
-    /// <summary>Returns null if no voter answers.</summary>
+    /// <summary>
+    /// Lists the members of the cluster. It throws if the credentials are missing, wrong or insufficient, and returns null after
+    /// other failures, such as when no voter answers.
+    /// </summary>
     private async Task<MemberListResponse?> TryListAsync()
     {
         try

@@ -29,7 +29,7 @@ internal sealed class ClusterIssueCommand(CtlContext context, ClusterSecret secr
         "etcdctl --cluster-secret=cluster.secret --endpoints=10.0.0.1,10.0.0.2,10.0.0.3 cluster issue alice", flags => flags
             .Add(s_for, s_pem, s_hosts, s_out, s_force, s_lifetime, CommonFlags.SimpleOrJson), RunAsync);
 
-    /// <summary>RFC 5280 allows no longer common name.</summary>
+    /// <summary>The name may become the common name of a certificate, which RFC 5280 limits to 64 characters.</summary>
     private const int MaxNameLength = 64;
 
     private readonly FlagSet _flags = context.Flags;
@@ -104,8 +104,9 @@ internal sealed class ClusterIssueCommand(CtlContext context, ClusterSecret secr
             throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
         }
 
-        // Two kinds of certificate have no common name, which would name a user. The JSON gateway refuses client certificates
-        // that have one, and a member's certificate must not authenticate anybody as a user.
+        // A common name would authenticate the holder as that user, so only certificates for users get one. In particular, the
+        // JSON gateway refuses client certificates that have one, and the certificate of a member or a proxy must not
+        // authenticate anybody as a user.
         var nameless = new Identity(name, User: null);
         Identity member = nameless with { Hosts = [.. hosts, "localhost", "127.0.0.1", "::1"] };
         return Kind switch
@@ -153,8 +154,8 @@ internal sealed class ClusterIssueCommand(CtlContext context, ClusterSecret secr
                 throw new CommandException(ExitCodes.Error, $"{path} already exists; --force replaces it");
             }
 
-            // A new profile may replace only a profile. Parsing any other file throws, so that a mistyped --out cannot
-            // destroy the cluster secret.
+            // Without a directory, a profile is being written, and it may replace only another profile. Parsing any other file as
+            // a profile throws, so a mistyped --out cannot destroy the cluster secret.
             _ = directory is null ? new ClientProfile(path) : null;
         }
 

@@ -31,15 +31,16 @@ internal static class ConsoleCommand
 
         await using EtcdClient client = await context.CreateLastingClientAsync();
 
-        // Wrong endpoints and credentials end the command. An outage does not: it is a reason to open the console.
+        // Listing the members makes wrong endpoints or credentials end the command at once. That test is skipped if the cluster
+        // has no leader, because such an outage is a reason to open the console.
         if (!await SessionRoute.LacksLeaderAsync(client, CancellationToken.None))
         {
             await client.CallAsync((calls, options) =>
                 new Cluster.ClusterClient(calls).MemberListAsync(new MemberListRequest(), options), isRead: true);
         }
 
-        // The pages show commands to run in the same shell. Files that came from variables are left out of them, because etcdctl
-        // refuses a flag such as --cacert while its variable is set.
+        // The console shows commands for the user to run in this shell, and adds these flags to them. TLS files that were named
+        // by environment variables are left out, because etcdctl refuses a flag such as --cacert while its variable is set.
         string[] flags = [.. context.Flags.ToArguments(ConnectionFlags.TlsFiles.Where(context.Flags.IsOnCommandLine))];
         using var signals = new SignalCancellation();
         using var server = new ConsoleServer(client, (int)context.Flags.Get(s_port), context.Flags.Get(s_readOnly), flags);

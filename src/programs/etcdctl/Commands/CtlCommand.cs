@@ -7,8 +7,8 @@ internal sealed record CtlCommand(string Path, string Usage, string Description,
     Func<CtlContext, Task<int>> Run) : CommandEntry(Path, Usage, Description, Example, Flags)
 {
     /// <summary>
-    /// Whether the flag --command-timeout limits the calls of the command. Other commands wait until a member answers
-    /// (spec 07 §4.3).
+    /// Whether --command-timeout limits the unary calls of the command by default. If not, such a call waits until a member
+    /// answers, unless the command gives it a time limit of its own (spec 07 §4.3).
     /// </summary>
     public bool HasTimeout => Words[0] switch
     {

@@ -47,7 +47,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>The current content of the file that --cluster-secret names; null without that flag.</summary>
     public ClusterSecret? Secret => Connection.Secret?.Read();
 
-    /// <summary>The web proxies from the environment. With --debug, prints a message when one is used.</summary>
+    /// <summary>
+    /// The web proxies that the environment variables name. With --debug, each use of one is reported on standard error.
+    /// </summary>
     public WebProxies Proxies => _proxies ??= WebProxies.FromEnvironment((proxy, target) =>
     {
         if (flags.Get(CtlFlags.Debug))
@@ -60,16 +62,19 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     public string Variable(string name) => environment.GetValueOrDefault(name, "");
 
-    /// <summary>Returns the endpoints from the DNS records of --discovery-srv; without these, those of --endpoints.</summary>
+    /// <summary>
+    /// Returns the endpoints from the DNS records of --discovery-srv; without such records, those of <c>Endpoints</c>.
+    /// </summary>
     public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
 
     /// <summary>
-    /// Creates a client for the endpoints. Also checks the output format, so that a wrong one fails before any call.
+    /// Creates a client for the given endpoints, or else for those of the command, and logs in if there is a user. It first
+    /// checks the output format, so that a wrong one fails before any call.
     /// </summary>
     /// <param name="wait">How long the login may wait for a member, if that is longer than --dial-timeout.</param>
     /// <param name="rotates">
-    /// Whether calls go to the members in turn, to spread load or to poll. Otherwise they share the connection of the login while
-    /// its member serves.
+    /// Whether calls go to the members in turn, to spread load or to poll. If false, they stay with the member that handled the
+    /// login for as long as that member works.
     /// </param>
     public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default,
         bool rotates = false)
@@ -92,7 +97,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     /// <summary>
     /// Creates a client for one of several endpoints that a command visits in turn. A learner accepts no logins, and a member
-    /// that is down must not end the command. So the user logs in once at any of the given endpoints, and the token serves all.
+    /// that is down must not end the command. So the user logs in only once, at any of the command's endpoints, and all these
+    /// clients use that token.
     /// </summary>
     public async Task<EtcdClient> ConnectToOneAsync(string endpoint)
     {
@@ -107,12 +113,16 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return client;
     }
 
-    /// <summary>Creates a client that outlives outages: it logs in when it needs to, and does not wait for members.</summary>
+    /// <summary>
+    /// Creates a client that outlives outages: it logs in only when a call needs that, and a call fails early if no member can be
+    /// reached.
+    /// </summary>
     public async Task<EtcdClient> CreateLastingClientAsync() =>
         CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), waits: false);
 
     /// <summary>
-    /// Creates a client for a <see cref="LivePrefixClient"/>, which retries by itself and adapts its page size.
+    /// Creates a client for a <see cref="LivePrefixClient"/>. That class retries by itself, so calls do not wait for a member. It
+    /// also asks for fewer keys if a response is too large, so the size of responses is limited.
     /// </summary>
     public async Task<EtcdClient> ConnectForPagesAsync()
     {
@@ -139,15 +149,19 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     }
 
     /// <summary>
-    /// Waits until a member answers. Unary calls do that by themselves, but opening a stream fails at once if no member is
-    /// available. Throws <see cref="EtcdException"/> or <see cref="OperationCanceledException"/> if no member answers in time.
+    /// Waits until a member answers. It is called before a stream is opened, because opening one fails at once if no member is
+    /// available, whereas a unary call like this one waits. Throws <see cref="EtcdException"/> or
+    /// <see cref="OperationCanceledException"/> if no member answers in time.
     /// </summary>
     /// <param name="limit">The maximum time to wait; null for no limit.</param>
     public static Task WaitForMemberAsync(EtcdClient client, CancellationToken cancellation, TimeSpan? limit = null) =>
         client.CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options),
             isRead: true, cancellation, limit);
 
-    /// <summary>Returns the message for an error. If no member has answered, it includes the reason.</summary>
+    /// <summary>
+    /// Returns the message for an error. If no member has answered, it connects to the endpoints again and appends any causes
+    /// that it finds. It also notes for <c>FindMissingVotersAsync</c> whether the error may come from a lost quorum.
+    /// </summary>
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
     public async Task<string> ExplainAsync(Exception error, string? endpoint = null)
     {
@@ -176,7 +190,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     }
 
     /// <summary>
-    /// If an error that was explained may come from a lost quorum, says which voters are missing and what to do; otherwise null.
+    /// If an error that was passed to <c>ExplainAsync</c> may come from a lost quorum, asks the members and returns a text on
+    /// what is wrong and what to do. Returns null if there was no such error, or if the check finds nothing.
     /// </summary>
     public async Task<string?> FindMissingVotersAsync()
     {
@@ -198,8 +213,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     }
 
     /// <summary>
-    /// Remembers a connection, so that an error can be explained later. If the command waits without a time limit, it soon prints
-    /// the reason for waiting.
+    /// Remembers the endpoints and TLS options of a client for <c>ExplainAsync</c>. A command without a time limit could wait
+    /// silently forever, so for such a command it checks the endpoints once after --dial-timeout, and prints the causes if none
+    /// of them can be reached.
     /// </summary>
     private void Watch(IReadOnlyList<string> endpoints, FileTlsOptions? tls)
     {

@@ -10,8 +10,9 @@ using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
-/// Runs "member drain", which prepares a member's host for being shut down. It repeats the request until the leader reports that
-/// the drain is done, and sends it to all voters, because any of them may be the next leader.
+/// Runs "member drain", which hands the vote of the named member to a spare, so that the member's host can be destroyed. It
+/// repeats the request until the leader reports that the drain is done, and sends it to all voters, because any of them may be
+/// the next leader.
 /// </summary>
 internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDisposable
 {
@@ -22,7 +23,8 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     private IEnumerable<string> _spareUrls = [];
     private bool _wasKnown;
 
-    /// <param name="wait">The longest time without progress.</param>
+    /// <summary>Returns when the drain is done, and throws if the timeout for the whole drain passes first.</summary>
+    /// <param name="wait">How long to keep trying while no leader reports that the drain is making progress.</param>
     public async Task RunAsync(TimeSpan wait, TimeSpan timeout)
     {
         long begun = Stopwatch.GetTimestamp(), moved = begun;
@@ -43,7 +45,8 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
 
             if (state.Outcome == Outcome.NotLeader)
             {
-                // Behind a load balancer, only a new connection leads to another member.
+                // The leader was not among the members that answered. Reconnect, because behind a load balancer only a new
+                // connection can lead to another member.
                 await Interlocked.Exchange(ref _direct, Connect(client)).DisposeAsync().ConfigureAwait(false);
             }
 
@@ -59,7 +62,9 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     /// </summary>
     private static DirectMemberCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
 
-    /// <summary>Returns the first result. If all calls fail, it throws the error of the first one.</summary>
+    /// <summary>
+    /// Returns the result of the first call to succeed. If all calls fail, it throws the error of <c>calls[0]</c>.
+    /// </summary>
     private static async Task<T> FirstAsync<T>(Task<T>[] calls)
     {
         await foreach (Task<T> call in Task.WhenEach(calls).ConfigureAwait(false))
@@ -74,8 +79,9 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     }
 
     /// <summary>
-    /// Returns the URLs to call, where null stands for the client's own connection. The endpoints alone are not enough, because
-    /// they may lead only to the host that leaves. Nor are the voters' URLs, which a load balancer may hide.
+    /// Returns the URLs to call: those of the voters, the client's endpoints unless they come from DNS discovery, and null for
+    /// the client's own connection. The endpoints alone are not enough, because they may lead only to the host that is being
+    /// drained. The voters' URLs alone are not enough either, because the voters may be reachable only through a load balancer.
     /// </summary>
     private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
         .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
@@ -85,7 +91,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     {
         try
         {
-            // Since the last round, a spare may have replaced the only voter.
+            // The spares are asked too, because since the last request one of them may have replaced the only voter.
             _list = await FirstAsync([.. Urls().Union(_spareUrls).Select(url => ListAsync(direct, url))]).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Code is not (StatusCode.PermissionDenied or StatusCode.InvalidArgument))

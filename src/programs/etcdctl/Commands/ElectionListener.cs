@@ -6,10 +6,14 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
-/// Follows the leader of an election with reads and watches, which leave a member that is cut off. The election service would
-/// not do: at Quorate 0.5 and earlier, its stream stays open there and shows the old leader.
+/// Follows the leader of an election with ordinary reads and watches, which move to another member if theirs is cut off from the
+/// cluster. The election service is not used, because in Quorate 0.5 and earlier its stream stays open at such a member and keeps
+/// showing the old leader.
 /// </summary>
-/// <param name="report">Called once for each leader and each proclamation that is not compacted before it is seen.</param>
+/// <param name="report">
+/// Called once for each new leader, and for each new value that a leader proclaims. One is missed only if its revision is
+/// compacted before it is seen.
+/// </param>
 internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<RangeResponse> report)
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
@@ -17,7 +21,10 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
     private readonly KeyRange _candidates = KeyRange.Prefix((byte[])[.. name, (byte)'/']);
     private KeyValue? _reported;
 
-    /// <summary>The revision at which to read the candidates again after an interruption; 0 for the newest.</summary>
+    /// <summary>
+    /// The last revision that was processed, at which the candidates are read again after an interruption. It is 0, which reads
+    /// the newest revision, at the start and after the cluster turned out not to have that revision any more.
+    /// </summary>
     private long _seen;
 
     /// <summary>Listens until it is cancelled, through any outage.</summary>
@@ -44,7 +51,10 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
         }
     }
 
-    /// <summary>Reads the candidates, and follows them until the watch ends. A new leader therefore costs no call.</summary>
+    /// <summary>
+    /// Reads the candidates, of which the oldest is the leader, and keeps that list current from a watch until the watch ends. A
+    /// change of leader therefore needs no further call.
+    /// </summary>
     private async Task FollowAsync(CancellationToken cancellation)
     {
         var all = new RangeRequest

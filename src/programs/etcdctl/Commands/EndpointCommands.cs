@@ -161,8 +161,8 @@ internal static class EndpointCommands
         }
         catch (EtcdException)
         {
-            // Go etcd does not have this service. A stalled member is still noticed there, because the health check also lists
-            // the alarms, which needs a commit.
+            // Go etcd does not have the Contacts service, so a failure of this call does not make the member unhealthy. A stalled
+            // member is still noticed, because the health check lists the alarms next, which needs a commit.
             return null;
         }
     }

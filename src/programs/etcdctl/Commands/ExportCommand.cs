@@ -30,7 +30,7 @@ internal static class ExportCommand
             : (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
         string path = context.Flags.Get(s_out);
 
-        // An interrupted export must remove its partial file.
+        // When writing to a file, a signal only cancels the read, so that disposing the OutputFile can remove its partial file.
         using SignalCancellation? signals = path == "-" ? null : new SignalCancellation();
         using OutputFile? file = path == "-" ? null : new OutputFile(path);
 

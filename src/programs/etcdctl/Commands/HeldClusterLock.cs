@@ -6,18 +6,25 @@ using Quorate.Protocol;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
-/// The lock or the leadership that a command holds, with its lease. It waits in the queue of the client library, which resumes at
-/// another member after a failure. A call of the lock or election service cannot do that: the member that had the first call
-/// deletes the key when it notices the cancellation, even if the key holds the lock by then.
+/// The lock or the leadership that a command holds, with its lease. It waits for the lock in the client library's
+/// <c>LockQueue</c>, which resumes at another member after a failure. A call of the server's lock or election service cannot be
+/// resumed like that: the member that had the first call deletes the waiter's key when it notices the cancellation, even if that
+/// key holds the lock by then.
 /// </summary>
 internal sealed class HeldClusterLock : IAsyncDisposable
 {
     private const long DefaultTtl = 60;
 
-    /// <summary>Long enough to get past a member that hangs, or an election.</summary>
+    /// <summary>
+    /// The time limit for releasing the lock if no signal has asked the command to end. It is long enough to get past a member
+    /// that hangs, or an election.
+    /// </summary>
     private static readonly TimeSpan s_patientTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>The time limit for the calls at the end of a command. If they fail, the lease expires by itself.</summary>
+    /// <summary>
+    /// The time limit for revoking the lease, and for releasing the lock after a signal. If these calls fail, the lease expires
+    /// by itself.
+    /// </summary>
     private static readonly TimeSpan s_releaseTimeout = TimeSpan.FromSeconds(1);
 
     private readonly EtcdClient _client;
@@ -30,7 +37,10 @@ internal sealed class HeldClusterLock : IAsyncDisposable
     /// <summary>The revision of the cluster when the lock was acquired.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>Cancelled when the lease has ended or was not renewed in time, or the key was deleted.</summary>
+    /// <summary>
+    /// Cancelled when the lease has ended or the lock's key was deleted. It is also cancelled when the lease was not renewed in
+    /// time, if the <c>RenewalOptions</c> set such a time.
+    /// </summary>
     public CancellationToken Lost { get; private set; }
 
     /// <summary>The time to live that the cluster has granted.</summary>
@@ -45,7 +55,8 @@ internal sealed class HeldClusterLock : IAsyncDisposable
     public static async Task<HeldClusterLock> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
         RenewalOptions renewal, CancellationToken cancellation)
     {
-        // The grant is safe to repeat at another member. At worst that leaves a second lease, which has no keys and expires.
+        // The grant is marked as a read, so that the client may repeat it at another member. At worst that leaves a second lease,
+        // which has no keys and expires.
         var grant = new LeaseGrantRequest { TTL = ttl > 0 ? ttl : DefaultTtl };
         TimeProvider time = client.Options.TimeProvider;
         long asked = 0;
@@ -63,8 +74,8 @@ internal sealed class HeldClusterLock : IAsyncDisposable
         var held = new HeldClusterLock(client, session);
         try
         {
-            // A signal cancels only the wait, not the acquisition, which would take time to leave the queue. The entry's key is
-            // removed anyway when the lease ends.
+            // The cancellation token ends only the wait for this task. Cancelling the acquisition itself would take time, because
+            // it would first leave the queue. The waiter's key is removed anyway when the lease ends.
             Task<LockQueueEntry?> acquiring = LockQueueEntry.AcquireAsync(session, ownsSession: true,
                 new LockQueue("") { CountsAllKeys = true }, value, CancellationToken.None, CancellationToken.None)
                 .WaitAsync(cancellation);

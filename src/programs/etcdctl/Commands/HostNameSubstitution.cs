@@ -5,15 +5,24 @@ using Quorate.Transport.NameResolution;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>Replaces the addresses that members announce with the operator's names, which stay valid when hosts move.</summary>
+/// <summary>
+/// Replaces the IP addresses in members' URLs with the host names that the operator has used for them, because names stay valid
+/// when hosts get new addresses.
+/// </summary>
 internal sealed class HostNameSubstitution
 {
-    /// <summary>The address that Debian and Ubuntu give the name of the host in /etc/hosts.</summary>
+    /// <summary>
+    /// The address that Debian and Ubuntu give the host's own name in /etc/hosts. A name that resolves to it is taken to stand
+    /// for the host's real addresses too.
+    /// </summary>
     private static readonly IPAddress s_ofOwnName = IPAddress.Parse("127.0.1.1");
 
     public Func<string, Task<IPAddress[]>> Resolve { get; init; } = host => MemberAddresses.FindAsync(host, default);
 
-    /// <summary>Returns the URLs, each with the name that resolves to its address on this host, if there is one.</summary>
+    /// <summary>
+    /// Returns the URLs, sorted and without duplicates. An IP address in them is replaced by a host name from the given endpoints
+    /// if that name resolves to the address.
+    /// </summary>
     /// <param name="urls">The members' https URLs.</param>
     /// <param name="given">The endpoints that the operator has typed.</param>
     public async Task<string[]> ApplyAsync(IEnumerable<string> urls, IEnumerable<string> given)
@@ -33,7 +42,8 @@ internal sealed class HostNameSubstitution
     {
         try
         {
-            // This only looks up the route, and sends nothing.
+            // Connecting a UDP socket only looks up the route, and sends nothing. The address belongs to this host if the system
+            // chooses it as the source address too.
             using var socket = new Socket(address.AddressFamily, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(address, 9);
             return !IPAddress.IsLoopback(address) && address.Equals((socket.LocalEndPoint as IPEndPoint)?.Address);

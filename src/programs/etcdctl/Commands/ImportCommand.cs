@@ -50,7 +50,8 @@ internal static class ImportCommand
 
         if (file.IsResponse && !context.IsJson)
         {
-            // Plain text that somebody has typed into such a file may happen to be valid base64.
+            // The file is the output of "get -w json". A value that somebody has typed into it as plain text may happen to be
+            // valid base64, and would then be stored as other bytes than intended.
             runner.Output.Say("The file has its keys and values in base64. The plan shows them decoded, as they will be stored.");
         }
 

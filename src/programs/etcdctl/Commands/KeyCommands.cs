@@ -251,7 +251,10 @@ internal static class KeyCommands
         }
     }
 
-    /// <summary>Returns the range end for all keys that begin with a prefix.</summary>
+    /// <summary>
+    /// Returns the exclusive end of the range of all keys that begin with a prefix. If the prefix has no byte below 0xff, the
+    /// result is a single zero byte, which means that the range has no end.
+    /// </summary>
     public static ByteString EndOfPrefix(ReadOnlySpan<byte> prefix)
     {
         for (int index = prefix.Length - 1; index >= 0; index--)

@@ -209,8 +209,9 @@ internal static class LeaseCommands
     }
 
     /// <summary>
-    /// Renews a lease as often as Go's etcdctl does, and returns the responses until the lease is gone. It keeps trying through
-    /// an outage of any length, because a new leader resets every lease to its full TTL, so the lease may have survived.
+    /// Renews a lease three times per TTL, as Go's etcdctl does, and returns the responses until the lease is gone. It keeps
+    /// trying through an outage of any length, because a new leader resets every lease to its full TTL, so the lease may have
+    /// survived.
     /// </summary>
     private static async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAsync(EtcdClient client, long id)
     {
@@ -223,7 +224,7 @@ internal static class LeaseCommands
 
         yield return response;
 
-        // Output that nobody reads must not stop the renewals.
+        // If printing blocks, as on a pipe that nobody reads, the oldest responses are dropped and the renewals continue.
         var responses = Channel.CreateBounded<LeaseKeepAliveResponse>(
             new BoundedChannelOptions(capacity: 16) { FullMode = BoundedChannelFullMode.DropOldest });
         client.Connection.Leases.Keep(id, TimeSpan.FromSeconds(response.TTL), asked,
@@ -236,8 +237,8 @@ internal static class LeaseCommands
     }
 
     /// <summary>
-    /// Renews the lease once, and retries until a member can do that. The response has the TTL, from which the interval of the
-    /// later renewals follows.
+    /// Renews the lease once, and retries for as long as the errors are transient. The response has the TTL, from which the
+    /// interval of the later renewals follows.
     /// </summary>
     private static async Task<LeaseKeepAliveResponse> RenewFirstAsync(EtcdClient client, long id)
     {

@@ -102,7 +102,9 @@ internal static class LimitCommands
 
     private static void Print(CtlContext context, LimitResponse response) => LimitOutput.Print(context.Printer, response);
 
-    /// <summary>Returns all limits that the user or prefix in the arguments can have.</summary>
+    /// <summary>
+    /// Returns an entry, without a maximum, for each kind of limit that the user or prefix in the arguments can have.
+    /// </summary>
     private static List<Limit> LimitsOfSubject(CtlContext context, bool hasMoreArguments)
     {
         if (context.Arguments is not ["user" or "prefix", { Length: > 0 } name, ..]

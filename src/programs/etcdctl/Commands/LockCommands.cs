@@ -92,9 +92,9 @@ internal static class LockCommands
     }
 
     /// <summary>
-    /// Chooses when the lock counts as lost if its lease cannot be renewed. If the child command is to be killed on a loss, that
-    /// must be known before the lease can expire. If the child keeps running anyway, the renewals never give up, because the
-    /// lease survives an outage of the whole cluster.
+    /// Chooses when the lock counts as lost if its lease cannot be renewed. With --kill-on-loss, that must happen before the
+    /// lease can expire. If a child command runs without that flag, it would keep running anyway, so the renewals never give up:
+    /// the lease survives an outage of the whole cluster. In the remaining case, the lock counts as lost after a whole TTL.
     /// </summary>
     private static RenewalOptions RenewalOf(CtlContext context) => context switch
     {
@@ -152,14 +152,18 @@ internal static class LockCommands
         }
     }
 
-    /// <summary>Runs the command and releases the lock. A loss is reported at once, and turns success into failure.</summary>
+    /// <summary>
+    /// Runs the child command, releases the lock, and returns the child's exit code. If the lock is lost, it prints an error at
+    /// once, and returns a failure even if the child succeeds.
+    /// </summary>
     private static async Task<int> RunLockedAsync(CtlContext context, HeldClusterLock held, SignalCancellation signals)
     {
         using var stop = new CancellationTokenSource();
         Task<int> command = ExecuteAsync(context, held, stop.Token);
         await WatchLeaseAsync(command, held).ConfigureAwait(false);
 
-        // The release also finds a loss that no watch or renewal has reported yet.
+        // If the lock is not known to be lost, the child has ended. Releasing the lock then also finds a loss that no watch or
+        // renewal has reported yet.
         if (!held.Lost.IsCancellationRequested && await ReleaseAsync(held, signals).ConfigureAwait(false))
         {
             return await command.ConfigureAwait(false);
@@ -197,8 +201,8 @@ internal static class LockCommands
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
         }.Where(variable => context.Variable(variable.Key).Length == 0).ToDictionary();
 
-        // A loss is reported some time before the lease can expire. The child gets half of that time to react to SIGTERM, so that
-        // it has been killed before anybody else can acquire the lock.
+        // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
+        // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires.
         TimeSpan grace = held.Ttl / 10 < s_longestGrace ? held.Ttl / 10 : s_longestGrace;
         (int code, string? problem) = await Task.Run(() => ChildProcess.Run([.. context.Arguments.Skip(1)], variables,
             hasInput: true, grace, stop), CancellationToken.None).ConfigureAwait(false);

@@ -186,7 +186,8 @@ internal static class MaintenanceCommands
             }
             catch (EtcdException error) when (error.Kind == EtcdErrorKind.NotSupportedForLearner)
             {
-                // A learner lists no members, and it is not the leader.
+                // A learner refuses to list the members, which looking up a name needs. It cannot be the leader, so try the next
+                // endpoint.
                 continue;
             }
 

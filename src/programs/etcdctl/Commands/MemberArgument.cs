@@ -6,7 +6,9 @@ using Quorate.Protocol;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>An argument that stands for a member: its id in hexadecimal, or its name.</summary>
-/// <param name="badId">Makes etcd's error text from the reason why the argument is no id.</param>
+/// <param name="badId">
+/// Gets the reason why the text cannot be parsed as an ID, and returns the error message in etcd's wording.
+/// </param>
 internal sealed class MemberArgument(string text, Func<string, string> badId)
 {
     private ulong? _id;
@@ -28,8 +30,14 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
         return _id ??= Choose(members, MemberLookup.Find(members, text));
     }
 
-    /// <summary>Returns the id of a member to promote. A learner can have the name of the voter that it is to replace.</summary>
-    /// <param name="waits">Whether a learner that has not started, and so has no name yet, may turn out to be the one.</param>
+    /// <summary>
+    /// Returns the id of a member to promote. A learner can have the name of the voter that it is to replace, so learners are
+    /// preferred among the members that match.
+    /// </summary>
+    /// <param name="waits">
+    /// Whether the caller will retry. If so, and no learner matches, a learner that has not started causes the error
+    /// LearnerNotReady, because it has no name yet and may turn out to be the one that is meant.
+    /// </param>
     public async Task<ulong> FindLearnerAsync(EtcdClient client, bool waits)
     {
         if (_id is not null || MemberLookup.IsId(text) || text.Length == 0)
@@ -47,7 +55,7 @@ internal sealed class MemberArgument(string text, Func<string, string> badId)
         return _id ??= Choose(members, learners.Length > 0 ? learners : found);
     }
 
-    /// <summary>Returns the id of the learner with a name, which is never read as an id.</summary>
+    /// <summary>Returns the ID of the only learner that has the given name, even if that name looks like an ID.</summary>
     public static async Task<ulong> FindNamedLearnerAsync(EtcdClient client, string name)
     {
         IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);

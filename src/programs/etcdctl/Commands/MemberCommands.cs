@@ -99,7 +99,8 @@ internal static class MemberCommands
             Members(json, response.Members, context.IsHex);
         }));
 
-        // Not an error: scripts add a replacement under the name of the member that they remove afterwards.
+        // Another member with the same name causes only a warning, because scripts add a replacement under the name of the member
+        // that they remove afterwards.
         foreach (Member namesake in response.Members.Where(member => member.ID != response.Member.ID && member.Name == name))
         {
             await Console.Error.WriteLineAsync($"Warning: member {namesake.ID:x} at {string.Join(',', namesake.PeerURLs)} is "
@@ -190,7 +191,7 @@ internal static class MemberCommands
             "l" => true,
             "s" => false,
 
-            // etcd's message quotes the default instead of the given value (spec 07).
+            // Go's etcdctl quotes the default "l" in this message instead of the given value, so this does too (spec 07).
             _ => throw new CommandException(ExitCodes.BadFeature, "unknown consistency flag \"l\""),
         };
         MemberListResponse response = await context.CallAsync(

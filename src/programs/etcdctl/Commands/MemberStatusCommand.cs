@@ -7,7 +7,10 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "member status": the state of each member, the verdict, and what needs attention.</summary>
+/// <summary>
+/// The command "member status": prints the state of each member, how many more failures the cluster can tolerate, and what needs
+/// attention.
+/// </summary>
 internal static class MemberStatusCommand
 {
     private const int HasAdvice = 6;
@@ -106,7 +109,7 @@ internal static class MemberStatusCommand
 
     /// <summary>
     /// Returns the known numbers of a member, with their names in the formats "fields" and "json". Unlike in etcd's JSON, a zero
-    /// is included.
+    /// is included, except for the leader priority.
     /// </summary>
     private static IEnumerable<(string Field, string Json, string Value)> NumbersOf(MemberObservation member) =>
         new (string Field, string Json, string Value)[]

@@ -68,8 +68,8 @@ internal static class MirrorCommand
         ByteString from = ByteString.CopyFromUtf8(context.Flags.Get(s_prefix));
         long revision = context.Flags.Get(s_rev);
 
-        // Keep the prefix even if --rev is set. The original etcdctl drops it then, so that changes are written to other keys of
-        // the destination.
+        // Without --dest-prefix and --no-dest-prefix, the keys keep their prefix at the destination, even if --rev is set. Go's
+        // etcdctl strips the prefix in that case, and so writes the changes to the wrong keys.
         ByteString target = to.Length == 0 && !hasNone ? from : ByteString.CopyFromUtf8(to);
         int maxOperations = (int)Math.Clamp(context.Flags.Get(s_maxTxnOps), 1, int.MaxValue);
         var mirror = new Mirror(destination, from, target, maxOperations);

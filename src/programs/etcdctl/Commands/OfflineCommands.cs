@@ -4,7 +4,8 @@ namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
 /// The commands of etcdctl 3.5 that work on files instead of a cluster (spec 07 §8.5). Recovery scripts still call them, some
-/// after they have deleted the data directory. etcdutl does the work: it replaces this process, so it also receives its signals.
+/// after they have deleted the data directory. etcdutl does the work. Except on Windows, it replaces this process, so that
+/// signals reach it directly.
 /// </summary>
 internal static class OfflineCommands
 {
@@ -20,7 +21,10 @@ internal static class OfflineCommands
             "etcdctl --write-out=table snapshot status backup.db", _ => { }, RunAsync),
     ];
 
-    /// <summary>Whether a command line is one of these commands, which ignore the variables and flags for connections.</summary>
+    /// <summary>
+    /// Whether a command line is one of these commands, or "defrag" with --data-dir. They all run etcdutl, and ignore the
+    /// variables and flags for connections.
+    /// </summary>
     public static bool Includes(CtlCommand command, FlagSet flags) =>
         All.Contains(command) || (command.Path == "defrag" && flags.Get(MaintenanceCommands.DataDir).Length > 0);
 

@@ -74,7 +74,10 @@ internal static class SnapshotCommand
         }
     }
 
-    /// <summary>Returns the first endpoint that completes a linearizable read: a member that is cut off has old data.</summary>
+    /// <summary>
+    /// Returns the first endpoint that completes a linearizable read. That rules out a member that is cut off from the cluster,
+    /// whose snapshot could have old data.
+    /// </summary>
     private static async Task<string> ChooseAsync(CtlContext context, IReadOnlyList<string> endpoints)
     {
         EtcdException? failure = null;

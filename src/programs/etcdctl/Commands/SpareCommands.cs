@@ -50,7 +50,8 @@ internal static class SpareCommands
 
     /// <summary>
     /// Pauses the automatic replacement of voters by spares until a time, or resumes it if that is null. A pause is stored as a
-    /// role. The new one is added before the earlier ones are deleted, so that the spares cannot act in between.
+    /// role whose name contains its end. The new role is added before those of earlier pauses are deleted, so that the spares
+    /// cannot act in between.
     /// </summary>
     private static async Task<int> StoreAsync(CtlContext context, DateTimeOffset? end)
     {

@@ -12,7 +12,8 @@ internal static partial class SystemCaLoadSkipper
     private static readonly string[] s_variables = ["SSL_CERT_FILE", "SSL_CERT_DIR"];
 
     /// <summary>
-    /// Makes .NET load an empty list of system CAs. The process cannot verify certificates against them afterwards.
+    /// On Linux, makes .NET load an empty list of system CAs, so that the process cannot verify certificates against them
+    /// afterwards. On other systems it does nothing.
     /// </summary>
     public static void Skip()
     {
@@ -21,7 +22,8 @@ internal static partial class SystemCaLoadSkipper
             return;
         }
 
-        // OpenSSL reads the variables of the C library, which .NET's own methods do not change.
+        // OpenSSL finds the system's CAs through these environment variables. They are set with the C library's setenv, because
+        // OpenSSL would not see a change by Environment.SetEnvironmentVariable.
         string?[] before = [.. s_variables.Select(Environment.GetEnvironmentVariable)];
         Array.ForEach(s_variables, name => Set(name, "/nonexistent"));
         try

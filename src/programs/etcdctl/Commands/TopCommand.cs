@@ -6,7 +6,7 @@ using Quorate.Etcdctl.Terminal;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "top": who loads the cluster.</summary>
+/// <summary>The command "top": shows which callers, prefixes, keys or members account for the load of the cluster.</summary>
 internal static class TopCommand
 {
     private static readonly Flag<string> s_by = Flag.Choice("by", "caller",

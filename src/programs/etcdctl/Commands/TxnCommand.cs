@@ -79,7 +79,7 @@ internal static class TxnCommand
                 continue;
             }
 
-            // Ignore a quote that is not closed.
+            // Only a quotation mark that is never closed gets here. It is skipped, and the text after it is split as usual.
             index++;
         }
 

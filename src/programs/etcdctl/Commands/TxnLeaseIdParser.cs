@@ -10,7 +10,9 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class TxnLeaseIdParser
 {
-    /// <summary>Returns null if the text is not an ID.</summary>
+    /// <summary>
+    /// Parses a lease ID as decimal if possible, and else as hexadecimal with an optional 0x. Returns null if it is neither.
+    /// </summary>
     /// <exception cref="CommandException">The text could mean two different IDs.</exception>
     public static long? Parse(string text)
     {
@@ -43,6 +45,9 @@ internal static class TxnLeaseIdParser
             && asHex != asDecimal && GoText.LeaseId(asHex) == text;
     }
 
-    /// <summary>A printed ID never has a plus sign or 17 digits, so either of these marks a number as decimal.</summary>
+    /// <summary>
+    /// Spells an ID so that it can only be read as decimal: with a plus sign or, if it is negative, padded to 17 digits. The
+    /// hexadecimal IDs that the tools print never have a plus sign or that many digits.
+    /// </summary>
     private static string SpellDecimal(long id) => id < 0 ? id.ToString("D17", CultureInfo.InvariantCulture) : $"+{id}";
 }

@@ -10,13 +10,17 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>Calls the endpoints of a command as members that wait with --join. Such members speak only HTTP/1.1.</summary>
+/// <summary>
+/// Sends the requests of "cluster init" to members that were started with --join and wait for a cluster. It does not use gRPC,
+/// because such members speak only HTTP/1.1.
+/// </summary>
 internal sealed class WaitingMemberClient(CtlContext context)
 {
     private const int MaxAnswerBytes = 64 * 1024;
 
     /// <summary>
-    /// The time limit for a request to found a cluster. It is long because the member asks all other members before it answers.
+    /// The time that a request to found a cluster gets in addition to --command-timeout. It is long because the member asks all
+    /// other members before it answers.
     /// </summary>
     private static readonly TimeSpan s_foundingTime = TimeSpan.FromSeconds(15);
 
@@ -36,7 +40,10 @@ internal sealed class WaitingMemberClient(CtlContext context)
             .SelectMany(answers => answers)];
     }
 
-    /// <summary>Returns the answer that <see cref="WaitingMember.Path"/> describes, or status 0 and why there is none.</summary>
+    /// <summary>
+    /// Asks a waiting member to found a cluster, and returns the HTTP status and text that <see cref="WaitingMember.Path"/>
+    /// describes. If the member does not respond, it returns the status 0 and a text that says so.
+    /// </summary>
     public async Task<(HttpStatusCode Status, string Text)> FoundAsync(Answer founder, int size)
     {
         try
@@ -96,7 +103,8 @@ internal sealed class WaitingMemberClient(CtlContext context)
         }
         catch (Exception error) when (error is HttpRequestException or OperationCanceledException)
         {
-            // A port for gRPC alone accepts the connection, and then refuses HTTP/1.1.
+            // Only a refused connection rules out a running member, because a port that serves only gRPC accepts the connection
+            // and then fails this HTTP/1.1 request.
             string reason = error is HttpRequestException ? error.GetBaseException().Message : "no response";
             return new Answer($"{address.Address}: {reason}")
             {
@@ -105,10 +113,13 @@ internal sealed class WaitingMemberClient(CtlContext context)
         }
     }
 
-    /// <param name="Obstacle">Why no cluster may be founded now; null if the endpoint is an empty member.</param>
+    /// <summary>What one address has answered when asked whether it is a member that waits to join a cluster.</summary>
+    /// <param name="Obstacle">
+    /// Why no cluster may be founded now; null if the address is a waiting member that has no data and knows no cluster.
+    /// </param>
     public sealed record Answer(string? Obstacle)
     {
-        /// <summary>Null if the endpoint is no waiting member.</summary>
+        /// <summary>What the waiting member says about itself; null if no waiting member has answered.</summary>
         public WaitingMember? Member { get; init; }
 
         public bool HasResponded { get; init; }
@@ -116,7 +127,10 @@ internal sealed class WaitingMemberClient(CtlContext context)
         /// <summary>Whether the endpoint may be a member of a running cluster.</summary>
         public bool MayServe { get; init; }
 
-        /// <summary>Sends another request to a waiting member: method, query and time limit.</summary>
+        /// <summary>
+        /// Sends another request to the same address, given the HTTP method, the query string and the time limit. It is null if
+        /// no waiting member has answered.
+        /// </summary>
         public Func<HttpMethod, string, TimeSpan, Task<(HttpStatusCode Status, string Text)>>? Send { get; init; }
     }
 }

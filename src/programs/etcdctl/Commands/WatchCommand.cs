@@ -88,8 +88,9 @@ internal static class WatchCommand
     }
 
     /// <summary>
-    /// Parses a request of the interactive mode. If only this line is invalid, reports that and returns null. Throws if the error
-    /// must end all watches.
+    /// Parses a request of the interactive mode. For most mistakes, it prints the error and returns null, so that the other
+    /// watches continue. It throws, which ends the command, if a flag is invalid, if there are no arguments, or if
+    /// <c>FindConflict</c> finds an error.
     /// </summary>
     private static (WatchCreateRequest Request, string[] Command)? ParseLine(CtlContext context, string line, List<string> words)
     {
@@ -117,7 +118,10 @@ internal static class WatchCommand
         }
     }
 
-    /// <summary>Returns an error in the arguments that also ends the interactive mode; null if there is none.</summary>
+    /// <summary>
+    /// Returns an error if no command follows "--", or if both an argument and ETCDCTL_WATCH_KEY give a key; otherwise null.
+    /// These errors end etcdctl even in the interactive mode.
+    /// </summary>
     private static string? FindConflict(CtlContext context, IReadOnlyList<string> arguments, int dashes)
     {
         if (dashes == arguments.Count)
@@ -179,7 +183,10 @@ internal static class WatchCommand
         return (request, command);
     }
 
-    /// <summary>Prints a response and runs the command for each of its events. Returns the exit code.</summary>
+    /// <summary>
+    /// Prints a response and runs the command, if there is one, for each of its events. Returns an exit code, which is an error
+    /// if that command has failed.
+    /// </summary>
     private static async Task<int> PrintAsync(CtlContext context, WatchResponse response, string[] command)
     {
         Printer printer = context.Printer;

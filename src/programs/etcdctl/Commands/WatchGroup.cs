@@ -15,11 +15,16 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
     private readonly SemaphoreSlim _handling = new(1, 1);
     private readonly TaskCompletionSource<int> _ended = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes with the exit code or the error of the first watch that fails.</summary>
+    /// <summary>
+    /// Completes with the exit code or the exception of the first watch that fails, or with success if the group is disposed
+    /// before that.
+    /// </summary>
     public Task<int> Ended => _ended.Task;
 
     /// <summary>Starts a watch, and waits until a member has confirmed it or it has ended.</summary>
-    /// <param name="handle">Returns an exit code. Any but success ends the group, and so does an exception.</param>
+    /// <param name="handle">
+    /// Handles a response and returns an exit code. A code other than success completes <c>Ended</c>, and so does an exception.
+    /// </param>
     public Task AddAsync(WatchCreateRequest request, Func<WatchResponse, Task<int>> handle)
     {
         var reader = new WatchReader(client, request, _closing.Token) { NeedsLeader = true, ReportsCreation = true };

@@ -4,7 +4,10 @@ using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.Diagnosis;
 
-/// <summary>Tells from the failed call behind an error which checks can find its cause.</summary>
+/// <summary>
+/// Classifies the error of a failed call, so that etcdctl knows whether to look for the cause in the connections or in the
+/// quorum.
+/// </summary>
 internal static class CallErrorClassifier
 {
     /// <summary>Whether no member could be reached, or none has answered in time.</summary>

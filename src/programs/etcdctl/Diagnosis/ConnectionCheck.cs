@@ -26,7 +26,9 @@ internal static class ConnectionCheck
     /// <summary>The first bytes of an HTTP/2 client: the preface and an empty settings frame (RFC 9113 §3.4).</summary>
     private static readonly byte[] s_greeting = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0];
 
-    /// <summary>Returns, for each endpoint, its name and the reason; null if the endpoint is reachable.</summary>
+    /// <summary>
+    /// Returns one element for each endpoint: the text "endpoint: reason" if it cannot be reached, and null if it can.
+    /// </summary>
     /// <param name="tls">The TLS options of the calls; null if they do not use TLS.</param>
     public static Task<string?[]> FindCausesAsync(IReadOnlyList<string> endpoints, FileTlsOptions? tls,
         CancellationToken cancellation) =>
@@ -123,7 +125,8 @@ internal static class ConnectionCheck
         {
             await secure.AuthenticateAsClientAsync(options, limit).ConfigureAwait(false);
 
-            // In TLS 1.3, the server may refuse the client's certificate only after the handshake.
+            // In TLS 1.3, the client's handshake ends before the server has checked the client's certificate. A refusal therefore
+            // shows only in the server's next message, which this write and read wait for.
             await secure.WriteAsync(s_greeting, limit).ConfigureAwait(false);
             if (await secure.ReadAsync(new byte[1], limit).ConfigureAwait(false) > 0)
             {

@@ -10,19 +10,25 @@ namespace Quorate.Etcdctl.Diagnosis;
 /// <summary>
 /// Determines why a cluster has no quorum, after a call has failed. It uses only calls that a member answers without a leader.
 /// </summary>
-/// <param name="options">The endpoints of the failed command. It has no user, because a login needs a leader.</param>
+/// <param name="options">
+/// The client options of the failed command. They must have no user, because a login needs a leader.
+/// </param>
 internal sealed class QuorumCheck(EtcdClientOptions options)
 {
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(1);
 
-    /// <summary>Returns the cause and the way back; null if no member answers, or the cluster seems to work.</summary>
+    /// <summary>
+    /// Returns a text that says what is wrong with the cluster and how to learn more or recover; null if no member answers, or
+    /// the cluster seems to work.
+    /// </summary>
     public async Task<string?> ExplainAsync()
     {
         Task<Exception?[]> asking = Task.WhenAll(options.Endpoints.Select(RequireLeaderAsync));
         if (await FirstAsync(options.Endpoints.Select(JudgeAsync)).ConfigureAwait(false) is not { } verdict)
         {
-            // No member could be asked for a verdict. With authentication that is expected, because listing the members needs a
-            // login, and a login needs a quorum. The remaining checks work without a login.
+            // No member has given a verdict, which is its assessment of the cluster's health. With authentication that is
+            // expected, because listing the members needs a login, and a login needs a quorum. The remaining checks work without
+            // a login.
             Exception?[] errors = await asking.ConfigureAwait(false);
             if (errors.Any(error => error is EtcdException { Kind: EtcdErrorKind.NoLeader }))
             {
@@ -83,7 +89,9 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
         }
     }
 
-    /// <summary>Returns the first answer, without waiting for endpoints that give none.</summary>
+    /// <summary>
+    /// Returns the first result that is not null, without waiting for the other tasks; null if all results are null.
+    /// </summary>
     private static async Task<T?> FirstAsync<T>(IEnumerable<Task<T?>> tasks)
         where T : class
     {

@@ -4,7 +4,10 @@ using Quorate.Etcdctl.Output;
 
 namespace Quorate.Etcdctl.Observing;
 
-/// <summary>The views of "top" that show load. People get rates; JSON has the sums as well.</summary>
+/// <summary>
+/// The views of "top" that show load. The text formats mostly show rates per second. JSON has the sums over the measured period,
+/// and the rate of calls.
+/// </summary>
 /// <param name="by">What the rows are: caller, user, prefix, key or member.</param>
 /// <param name="isWide">Whether to show all figures, instead of those that fit 80 columns.</param>
 internal sealed class LoadView(TopReport report, string by, bool isWide, bool isHex)

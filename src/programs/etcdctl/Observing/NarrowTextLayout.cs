@@ -2,7 +2,9 @@ using System.Text;
 
 namespace Quorate.Etcdctl.Observing;
 
-/// <summary>Lays text out for 80 columns. It never cuts a name, so only a name that is longer than a line exceeds them.</summary>
+/// <summary>
+/// Lays text out for 80 columns. It never cuts a word or a table cell, so a line with a very long one can be wider.
+/// </summary>
 internal static class NarrowTextLayout
 {
     private const int Width = 80;

@@ -5,7 +5,7 @@ using Quorate.Etcdctl.Output;
 namespace Quorate.Etcdctl.Observing;
 
 /// <summary>Formats the result of "top".</summary>
-/// <param name="by">The name of the view.</param>
+/// <param name="by">The value of --by, which says what the rows are.</param>
 /// <param name="limit">The maximum number of rows.</param>
 internal sealed class TopOutput(TopReport report, string by, TopView view, int limit)
 {

@@ -8,8 +8,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Etcdctl.Output;
 
 /// <summary>
-/// Writes JSON in the format of Go's tools, with the same names and order of fields. Fields with default values are left out
-/// (spec 07 §5.2).
+/// Writes JSON in the format of Go's tools, with the same names and order of fields. As in those tools, the methods that take
+/// both a name and a value leave the field out if the value is zero, false, empty or null (spec 07 §5.2).
 /// </summary>
 internal sealed class JsonWriter
 {

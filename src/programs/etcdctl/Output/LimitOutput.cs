@@ -5,7 +5,10 @@ using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 
 namespace Quorate.Etcdctl.Output;
 
-/// <summary>Prints limits. The formats for people have rounded sizes; the others have exact numbers.</summary>
+/// <summary>
+/// Prints the resource limits of users and prefixes. The formats "simple" and "table" round sizes in bytes, and the others have
+/// exact numbers.
+/// </summary>
 internal static class LimitOutput
 {
     /// <summary>Returns the name of a kind, which is also that of its flag.</summary>

@@ -42,7 +42,7 @@ internal static class MemberOutput
         printer.Line("");
     }
 
-    /// <summary>Returns the lines with the variables for the start of a new member.</summary>
+    /// <summary>Returns the ETCD_ environment variables with which a new member must be started, one on each line.</summary>
     public static string Settings(MemberAddition addition, string name, string peerUrls, Func<string, string> quote) => $"""
         ETCD_NAME={quote(name)}
         ETCD_INITIAL_CLUSTER={quote(addition.InitialCluster(name))}

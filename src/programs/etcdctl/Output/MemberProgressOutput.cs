@@ -4,7 +4,7 @@ using Quorate.CommandLine;
 namespace Quorate.Etcdctl.Output;
 
 /// <summary>
-/// Prints the steps of adding or replacing a member. With a format for programs they go to standard error, so that standard
+/// Prints the steps of adding or replacing a member. In every format except "simple" they go to standard error, so that standard
 /// output has only the result.
 /// </summary>
 internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberChangeProgress>
@@ -36,7 +36,10 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
                 + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";
     }
 
-    /// <summary>Quotes like "member add", unless a shell would expand the text between double quotes.</summary>
+    /// <summary>
+    /// Puts a value in double quotes, as "member add" does. If it has a character that a shell would expand there, it gets the
+    /// shell's own quoting instead.
+    /// </summary>
     private static string Quote(string text) => text.Any("$`!".Contains) ? ShellCommand.Quote(text) : GoText.Quote(text);
 
     private void Line(string text)

@@ -3,7 +3,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Etcdctl.Output;
 
 /// <summary>
-/// A text file that replaces its predecessor only when it is complete, and keeps its mode. A new file is private to its owner.
+/// A text file that is written under a temporary name, and replaces any file at its path only on <c>Commit</c>. It keeps the
+/// permissions of that file, or else is private to its owner. Devices, pipes and empty files are written directly.
 /// </summary>
 internal sealed class OutputFile : IDisposable
 {
@@ -13,8 +14,8 @@ internal sealed class OutputFile : IDisposable
 
     public OutputFile(string path)
     {
-        // A device or a pipe is written directly, because renaming a file over it would destroy it. So is an empty file, which
-        // has no content to protect.
+        // A device, a pipe or /dev/stdout is written directly, because renaming a file over it would destroy it. An empty file is
+        // also written directly, because it has no content to protect.
         FileStream? old = File.Exists(path) ? new FileStream(path, FileMode.Open, FileAccess.Write, FileShare.ReadWrite) : null;
         if (old is not null && (!old.CanSeek || old.Length == 0 || path == "/dev/stdout"))
         {

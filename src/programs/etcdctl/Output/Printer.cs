@@ -84,7 +84,10 @@ internal sealed class Printer
         }
     }
 
-    /// <summary>Writes text or JSON, with invisible characters escaped. Keys and values go through <see cref="Bytes"/>.</summary>
+    /// <summary>
+    /// Writes text or JSON, with invisible characters escaped. Keys and values that must stay exact go through
+    /// <see cref="Bytes"/> instead.
+    /// </summary>
     public void Write(string text)
     {
         _output.Write(Encoding.UTF8.GetBytes(InvisibleCharEscaper.Lines(text)));

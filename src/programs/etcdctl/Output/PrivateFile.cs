@@ -4,15 +4,15 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Etcdctl.Output;
 
-/// <summary>Writes files that contain private keys. Every failure is a <see cref="CommandException"/>.</summary>
+/// <summary>Writes files that contain private keys. A failure to write is thrown as a <see cref="CommandException"/>.</summary>
 internal static class PrivateFile
 {
-    /// <summary>Creates a file that only its owner can read. It never replaces one.</summary>
+    /// <summary>Creates a file that only its owner can read. It fails if the file exists already.</summary>
     public static void Create(string path, string text) => Write(path, text, FileMode.CreateNew);
 
     /// <summary>
     /// Rewrites a file in place, so that its owner, its group and its links stay, and the service that uses it can still read it.
-    /// Until that has succeeded, a second file has the new content.
+    /// The new content is first saved in "PATH.new", which stays if the rewrite fails.
     /// </summary>
     public static void Replace(string path, string text)
     {
@@ -40,7 +40,8 @@ internal static class PrivateFile
                 Console.Error.WriteLine($"Warning: other users can read {path}, unless its directory is private.");
             }
 
-            // One write covers all of the old content, so a program that starts meanwhile never finds the file empty.
+            // The file is not emptied first. One write, padded with line breaks, covers all of the old content, and the padding
+            // is cut off afterwards. A program that starts meanwhile therefore never finds the file empty.
             file.Write(Encoding.UTF8.GetBytes(text.PadRight(int.CreateSaturating(file.Length), '\n')));
             file.SetLength(Encoding.UTF8.GetByteCount(text));
             FileSync.Run(file);

@@ -14,7 +14,10 @@ internal static class Input
     /// <summary>Whether a person types the input.</summary>
     public static bool IsTerminal => ReferenceEquals(Source, s_standard) && !Console.IsInputRedirected;
 
-    /// <summary>Opens standard input directly. .NET's own stream would echo what is typed, including passwords.</summary>
+    /// <summary>
+    /// Opens standard input. On Linux it uses the file descriptor directly, because .NET's own stream would echo what is typed,
+    /// including passwords.
+    /// </summary>
     private static Stream Open() => OperatingSystem.IsLinux() && File.Exists("/proc/self/fd/0")
         ? new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read, bufferSize: 0)
         : Console.OpenStandardInput();

@@ -34,8 +34,8 @@ internal static partial class Passwords
     }
 
     /// <summary>
-    /// Reads a line while the terminal does not show what is typed. Restores the settings afterwards, and also if a signal ends
-    /// the program.
+    /// Reads a line while the terminal does not show what is typed. Restores the settings afterwards, and also if SIGINT or
+    /// SIGTERM ends the program.
     /// </summary>
     private static string ReadHidden()
     {

@@ -6,8 +6,9 @@ using Quorate.CommandLine;
 namespace Quorate.Etcdutl.Commands;
 
 /// <summary>
-/// The command "backup accept". A backup begins a new history when its cluster is restored or replaced. This command records that
-/// the new history replaces the earlier ones, so that --keep may delete those when they expire.
+/// The command "backup accept". When its cluster is restored or replaced, a backup begins a new series of files, which is named
+/// like "history-0002". This command records that the new series replaces the earlier ones, so that "backup run --keep" may
+/// delete those when they expire.
 /// </summary>
 internal static class BackupAcceptCommand
 {
@@ -22,8 +23,8 @@ internal static class BackupAcceptCommand
         BackupCatalog.Load(store).Find(history);
         using IDisposable claim = Claim(store);
 
-        // This command is often run by root, in a folder that belongs to the user of the backup service. The new file is given to
-        // that user, so that the service can read it.
+        // This command is often run by root, in a folder that belongs to the user of the backup service. The file that records
+        // the acceptance is given to that user, so that the service can read it.
         using DirectoryOwner? owner = Directory.Exists(location) ? DirectoryOwner.Of(Path.Join(location, history)) : null;
         BackupCatalog.Load(store).Accept(history, TimeProvider.System);
         owner?.Receive();

@@ -74,7 +74,8 @@ internal static class BackupRunCommand
         report.Info("ended", ("saved-revision", (long)report.Revision.Value));
         return ExitCodes.Success;
 
-        // A second signal ends the process at once; but some programs, such as timeout(1), send the first one twice.
+        // The first signal stops the backup in an orderly way, and a second one ends the process at once. A repetition within one
+        // second is ignored, because some programs, such as timeout(1), send their signal twice.
         void End(PosixSignalContext signal)
         {
             signal.Cancel = !ended.IsCancellationRequested || Environment.TickCount64 - endedAt < s_sameSignal.TotalMilliseconds;

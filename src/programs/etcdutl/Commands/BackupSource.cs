@@ -26,7 +26,9 @@ internal sealed class BackupSource(FlagSet flags, IBackupStore store) : IBackupS
 
     public static void AddUndoFlags(FlagSet flags) => AddFlags(flags.Add(s_otherCluster));
 
-    /// <summary>Null if the flags name no backup.</summary>
+    /// <summary>
+    /// Opens the backup that --from names; null without that flag. It throws if another flag for backups is given without --from.
+    /// </summary>
     public static BackupSource? Open(FlagSet flags)
     {
         if (flags.IsSet(s_from))

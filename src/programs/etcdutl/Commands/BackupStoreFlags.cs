@@ -33,8 +33,8 @@ internal static class BackupStoreFlags
     public static IBackupStore Open(FlagSet flags, string location) => Read(flags, location).Open();
 
     /// <summary>
-    /// Opens the store at a location for a command with the flags of <see cref="AddForWriting"/>. That does not yet keep other
-    /// writers out.
+    /// Opens the store at a location for a command with the flags of <see cref="AddForWriting"/>. To keep other writers out, the
+    /// caller must then claim the store.
     /// </summary>
     public static IBackupStore OpenForWriting(FlagSet flags, string location) => (Read(flags, location) with
     {
@@ -56,7 +56,8 @@ internal static class BackupStoreFlags
             },
         };
 
-        // "--to bucket/prefix --s3-endpoint URL" must not back up to a folder on this host.
+        // A user who gives --s3-endpoint with a location like "bucket/prefix" has forgotten "s3://". That is refused, because the
+        // location would be taken as a folder on this host.
         return options.IsS3 || options.S3.Endpoint is null
             ? options
             : throw CommandException.BadArguments($"--s3-endpoint needs s3://BUCKET/PREFIX, and {location} is a folder");

@@ -6,7 +6,10 @@ using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>backup verify: reads every byte of a backup, and compares it with the hashes of its cluster.</summary>
+/// <summary>
+/// The command "backup verify": checks that no file of a backup is missing or damaged, and that its keys match the hashes that
+/// the cluster reported during the backup.
+/// </summary>
 internal static class BackupVerifyCommand
 {
     private static readonly Flag<TimeSpan?> s_maxAge = Flag.Text("max-age", "",

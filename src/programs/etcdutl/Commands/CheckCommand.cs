@@ -6,7 +6,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>check: whether a version of etcd, or Quorate, starts on a directory and sees the same members (spec 05 §6).</summary>
+/// <summary>
+/// The command "check": reports whether a given version of etcd, and Quorate, would start on a data directory and read the
+/// correct list of members from it (spec 05 §6).
+/// </summary>
 internal static class CheckCommand
 {
     private static readonly Flag<string> s_walDir = Flag.Text("wal-dir", "",

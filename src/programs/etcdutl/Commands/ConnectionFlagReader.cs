@@ -33,7 +33,8 @@ internal static class ConnectionFlagReader
                 continue;
             }
 
-            // etcdctl ignores an invalid value. That is harmless for times and sizes, but the booleans decide about TLS.
+            // etcdctl ignores a variable with an invalid value. For times and sizes a warning is enough, but an invalid boolean
+            // is refused, because booleans decide whether TLS is used and verified.
             string problem = $"the variable {variable} has the value {GoText.Quote(value)}, which --{flag.Name} does not take";
             if (flag.Kind == FlagSet.Kind.Boolean)
             {

@@ -5,7 +5,7 @@ using Quorate.Tools.Du;
 
 namespace Quorate.Etcdutl.Commands;
 
-/// <summary>du: what fills a snapshot, or the database of a data directory. No file is changed.</summary>
+/// <summary>The command "du": shows what fills a snapshot, or the database of a data directory. No file is changed.</summary>
 internal static class DuCommand
 {
     public static int Run(UtlContext context)

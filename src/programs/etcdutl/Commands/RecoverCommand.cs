@@ -12,8 +12,8 @@ using Quorate.Transport.Tls;
 namespace Quorate.Etcdutl.Commands;
 
 /// <summary>
-/// recover: the way back from a lost quorum. It reads the directories that are left, says what can be done, and does it when
-/// asked to.
+/// The command "recover", for a cluster that has lost its quorum. It reads the data directories that are left, and prints the
+/// steps of a recovery. With --apply, it creates a new cluster of one member from the most complete directory.
 /// </summary>
 internal static class RecoverCommand
 {
@@ -116,7 +116,10 @@ internal static class RecoverCommand
 
     private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
 
-    /// <summary>Reads all directories. None may be skipped: it could be the only one with an acknowledged write.</summary>
+    /// <summary>
+    /// Reads all given data directories, and throws with advice if any cannot be read. Skipping one would be unsafe, because it
+    /// could be the only one that has an acknowledged write.
+    /// </summary>
     private static List<DirectoryReport> ReadAll(UtlContext context, IReadOnlyList<string> logs)
     {
         var reports = new List<DirectoryReport>();
@@ -169,7 +172,9 @@ internal static class RecoverCommand
     private static string? LogOf(DirectoryReport report, IReadOnlyList<string> directories, IReadOnlyList<string> logs) =>
         directories.Zip(logs).FirstOrDefault(pair => pair.First == report.Path && pair.Second.Length > 0).Second;
 
-    /// <summary>Prints the command that makes the new cluster.</summary>
+    /// <summary>
+    /// Prints the "recover --apply" command that would create the new cluster, and what to check before running it.
+    /// </summary>
     private static void Advise(UtlContext context, SurvivingMembers survivors, IReadOnlyList<string> answering, string output)
     {
         IEnumerable<string> flags =

@@ -6,7 +6,9 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>Says what "recover" has found in the directories: whether there is a quorum, and what may be lost.</summary>
 internal static class RecoveryFindings
 {
-    /// <param name="answering">The result of <see cref="RunningPeerFinder"/>.</param>
+    /// <param name="answering">
+    /// A text from <see cref="RunningPeerFinder"/> for each peer URL at which the old cluster may still be running.
+    /// </param>
     /// <param name="makesNewCluster">Whether the next step is a new cluster, and not a restart of the members.</param>
     public static IEnumerable<string> Describe(SurvivingMembers survivors, IReadOnlyList<string> answering, bool makesNewCluster)
     {

@@ -8,10 +8,13 @@ using Quorate.Server.Replication;
 namespace Quorate.Etcdutl.Commands;
 
 /// <summary>
-/// The commands that lead from the directories to a whole cluster. They work in their order, without pauses between them: each
-/// change of the membership waits until the cluster is ready for it, and a new member gets its vote only when it has the data.
+/// Composes the shell commands that turn the surviving data directories into a complete cluster again. They can be run in their
+/// order without pauses, because each change of the membership waits until the cluster is ready for it. Unless the cluster has a
+/// learner already, a new voter joins as a learner, and is promoted when it has caught up.
 /// </summary>
-/// <param name="output">The directory of a new cluster; the directories of further members are named after it.</param>
+/// <param name="output">
+/// The data directory for the first member of a new cluster. The directories of further members are named after it.
+/// </param>
 internal sealed class RecoverySteps(SurvivingMembers survivors, PeerUrlChanges addresses, string output)
 {
     private const string EndpointsVariable = "ETCDCTL_ENDPOINTS";
@@ -22,7 +25,9 @@ internal sealed class RecoverySteps(SurvivingMembers survivors, PeerUrlChanges a
         + "the others.\nA service such as that of the Debian package reads its configuration file instead of these flags: "
         + "for it, follow docs/operations/runbooks/lost-quorum.md.";
 
-    /// <summary>Returns a path at which nothing exists here, with a number at its end if necessary.</summary>
+    /// <summary>
+    /// Returns the path if nothing exists there on this host, and otherwise the first free one of "PATH-2", "PATH-3" and so on.
+    /// </summary>
     public static string Unused(string path) =>
         Enumerable.Range(2, 1000).Select(number => $"{path}-{number}").Prepend(path).First(each => !Path.Exists(each));
 
@@ -111,7 +116,10 @@ internal sealed class RecoverySteps(SurvivingMembers survivors, PeerUrlChanges a
         }).Distinct());
     }
 
-    /// <summary>Adds members one by one. Former learners come last, because a cluster allows only one by default.</summary>
+    /// <summary>
+    /// Returns the commands that add and start the members one by one. Members that were learners stay learners and come last,
+    /// because a cluster allows only one learner by default, and the voters first join as learners too.
+    /// </summary>
     private IEnumerable<string> Add(List<ClusterMember> running, IEnumerable<ClusterMember> members)
     {
         ClusterMember[] first = [.. running];

@@ -8,8 +8,9 @@ internal static class SnapshotRestoreCommand
 {
     /// <summary>Reads the flags of <see cref="RestoreFlags.AddMember"/> that describe the cluster.</summary>
     /// <remarks>
-    /// Without flags for the cluster, no other host has to compute the same ids. They are then random, because all such restores
-    /// would otherwise pass for one cluster.
+    /// The IDs of the cluster and its members are computed from the cluster token. Without --initial-cluster and
+    /// --initial-cluster-token, no other host has to compute the same IDs, so the token is random. With the default token, all
+    /// such restored clusters would get the same IDs and pass for one cluster.
     /// </remarks>
     public static NewCluster ReadCluster(FlagSet flags)
     {

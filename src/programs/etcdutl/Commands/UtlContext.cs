@@ -17,7 +17,10 @@ internal sealed record UtlContext(FlagSet Flags, IReadOnlyList<string> Arguments
 
     private string Format => Flags.Get(CommonFlags.Format);
 
-    /// <summary>Rejects an unknown output format. Commands that print values call it before they read anything.</summary>
+    /// <summary>
+    /// Rejects an unknown output format. Commands that use <c>Print</c> or <c>PrintAll</c> call it before they read anything, so
+    /// that they fail early.
+    /// </summary>
     public void CheckFormat()
     {
         if (Format is not ("simple" or "json" or "fields" or "table" or "protobuf"))

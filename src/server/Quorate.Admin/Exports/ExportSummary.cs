@@ -10,7 +10,9 @@ namespace Quorate.Admin.Exports;
 /// <param name="Leased">The number of those keys that have a lease.</param>
 internal sealed record ExportSummary(long Count, long Revision, long Leased)
 {
-    /// <summary>Returns null unless the line is exactly what <see cref="ToString"/> returns.</summary>
+    /// <summary>
+    /// Parses a summary line. Returns null unless <see cref="ToString"/> of the result gives exactly that line.
+    /// </summary>
     public static ExportSummary? Parse(string line)
     {
         ExportSummary? summary = line.Split(' ') switch

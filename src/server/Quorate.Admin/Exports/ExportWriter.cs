@@ -7,8 +7,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Exports;
 
 /// <summary>
-/// Writes the file of an export: JSON with one line for each key, and one for each line of a value. It has no revisions or lease
-/// IDs, so the same data gives the same file. It is valid JSON only after <see cref="End"/>.
+/// Writes the file of an export: JSON with one line for each key, and one for each line of a text value that has several. It has
+/// no revisions or lease IDs, so the same data gives the same file. It is valid JSON only after <see cref="End"/>.
 /// </summary>
 /// <param name="isAscii">Whether to escape all characters outside ASCII.</param>
 internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool isAscii)
@@ -21,7 +21,7 @@ internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool is
 
     public long Count { get; private set; }
 
-    /// <summary>The number of keys that have a lease.</summary>
+    /// <summary>The number of keys written so far that have a lease.</summary>
     public long Leased { get; private set; }
 
     public void Add(KeyValue pair)
@@ -52,7 +52,10 @@ internal sealed class ExportWriter(TextWriter output, ByteString prefix, bool is
 
     private static bool IsText(ByteString bytes) => !bytes.Span.ContainsAny(s_binary) && Utf8.IsValid(bytes.Span);
 
-    /// <summary>Characters that a diff would hide, or that an editor may replace or normalize.</summary>
+    /// <summary>
+    /// Whether a character is written as an escape, because a diff would hide it or an editor may replace or normalize it. U+0300
+    /// to U+036F are the combining accents.
+    /// </summary>
     private static bool IsFragile(char letter) => char.IsControl(letter) || char.IsSeparator(letter)
         || char.GetUnicodeCategory(letter) == UnicodeCategory.Format || letter is >= '\u0300' and <= '\u036f';
 

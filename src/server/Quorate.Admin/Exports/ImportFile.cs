@@ -21,10 +21,14 @@ internal sealed class ImportFile : IDisposable
     /// <summary>The prefix that was exported; null if the file does not name it.</summary>
     public ByteString? Prefix { get; set; }
 
-    /// <summary>Whether the file says that its range has further keys.</summary>
+    /// <summary>
+    /// Whether the file is a response of "get" that lacks some keys of its range, as its field "more" or "count" shows.
+    /// </summary>
     public bool IsPartial { get; set; }
 
-    /// <summary>Whether the file is the output of "get -w json", in which all keys and values are in base64.</summary>
+    /// <summary>
+    /// Whether the file has the field "kvs" of the output of "get -w json", in which all keys and values are in base64.
+    /// </summary>
     public bool IsResponse { get; set; }
 
     public int Count => _offsets.Count;

@@ -13,7 +13,10 @@ namespace Quorate.Admin.Exports;
 /// <param name="joinedLines">A temporary file in which the lines of a value are collected.</param>
 internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream joinedLines, int maxValueBytes)
 {
-    /// <summary>The largest request that a member can accept, whatever its --max-request-bytes is.</summary>
+    /// <summary>
+    /// The limit for a value that is given as an array of lines. No member accepts a larger request, whatever its
+    /// --max-request-bytes is.
+    /// </summary>
     private const int MaxValueBytes = 2047 << 20;
 
     private const string Expected = "import reads the output of `etcdctl export` or `etcdctl get -w json`";
@@ -22,7 +25,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
     private bool _hasValues;
     private ExportSummary? _summary;
 
-    /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line.</exception>
+    /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line number.</exception>
     public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokenReader.MaxTokenBytes,
         int maxValueBytes = MaxValueBytes)
     {
@@ -42,14 +45,17 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
         }
     }
 
-    /// <summary>Whether etcdctl prints a line to standard error even if the command then succeeds.</summary>
+    /// <summary>
+    /// Whether a line is a warning or the password prompt, which etcdctl may print even if the command succeeds.
+    /// </summary>
     private static bool IsWarningOrPrompt(string line) => line == "Password:"
         || line.StartsWith("Warning: ", StringComparison.Ordinal)
         || line.StartsWith("{\"level\":\"warn\",", StringComparison.Ordinal);
 
     /// <summary>
-    /// A file that was saved from a terminal, or with 2>&amp;1, also has the messages of etcdctl. They are skipped only before
-    /// and after the JSON, which must still be complete. Any other text, an error message included, is refused.
+    /// Reads the whole input. A file that was saved from a terminal, or with 2>&amp;1, also has the messages of etcdctl. They are
+    /// skipped only before and after the JSON, which must still be complete. Any other text, an error message included, is
+    /// refused.
     /// </summary>
     private void ReadFile()
     {
@@ -111,7 +117,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             }
         }
 
-        // A response for an empty range has only a header.
+        // The output of "get -w json" for an empty range has only the field "header", so that field is enough.
         Require(fields.Contains("keys") || fields.Contains("header"), $"the field \"keys\" is missing; {Expected}");
         file.IsPartial |= count > file.Count;
     }
@@ -126,8 +132,8 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             file.Add(ReadPair(isResponse), line);
         }
 
-        // A response omits empty values. If no key has a value, importing it could therefore erase values that were
-        // merely left out.
+        // The output of "get -w json" omits empty values, so it looks the same as with --keys-only. If no key has a value,
+        // importing the file could therefore erase values that were merely left out.
         Require(_hasValues || file.Count == 0,
             "no key has a value, as after `get --keys-only`; if all values are really empty, use `etcdctl export`");
     }
@@ -212,7 +218,10 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             : throw json.Invalid($"\"{name}\" is not valid base64");
     }
 
-    /// <summary>The lines stay on disk until the array ends, so an array that is too long is refused in little memory.</summary>
+    /// <summary>
+    /// Reads an array of lines, and joins them with line feeds. They are collected on disk until the array ends, so that an array
+    /// that is too long can be refused without holding it in memory.
+    /// </summary>
     private ByteString ReadLines()
     {
         const string Problem = "\"lines\" must be an array of strings";

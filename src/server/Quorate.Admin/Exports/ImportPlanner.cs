@@ -7,7 +7,10 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Exports;
 
-/// <summary>Plans an import as an undo whose earlier state is a file.</summary>
+/// <summary>
+/// Plans the writes of an import. It uses <c>UndoPlanner</c>, with the content of the file as the state to which the keys are
+/// reverted.
+/// </summary>
 internal sealed class ImportPlanner
 {
     private readonly ImportFile _file;
@@ -15,7 +18,10 @@ internal sealed class ImportPlanner
     private readonly ByteString _source;
     private readonly ByteString _destination;
 
-    /// <summary>Whether the prefix is followed by a slash in all keys.</summary>
+    /// <summary>
+    /// Whether every imported key either equals the destination prefix or continues with a slash after it, so that the user
+    /// probably means a folder.
+    /// </summary>
     private readonly bool _isFolder = true;
 
     /// <exception cref="CommandException">The options do not suit the file.</exception>
@@ -48,13 +54,19 @@ internal sealed class ImportPlanner
             : ByteString.CopyFrom(first.Span[..first.Span.CommonPrefixLength(last!.Span)]);
     }
 
-    /// <summary>The number of selected keys.</summary>
+    /// <summary>The number of keys in the file that have the prefix to import.</summary>
     public long Count { get; }
 
-    /// <summary>A hash of the selected pairs.</summary>
+    /// <summary>
+    /// A hash of the keys and values to import, after their prefix was replaced. It shows whether the file has changed since an
+    /// earlier plan was made.
+    /// </summary>
     public ulong Digest { get; }
 
-    /// <summary>The prefix to compare with the file: the destination or, without one, what all keys begin with.</summary>
+    /// <summary>
+    /// The prefix of the cluster's keys that are compared with the file. It is the destination prefix, unless that is empty and
+    /// nothing is to be deleted. Then it is the longest prefix that all imported keys share.
+    /// </summary>
     public ByteString Scope { get; }
 
     /// <param name="head">The current revision of the cluster.</param>

@@ -5,13 +5,14 @@ namespace Quorate.Admin.Exports;
 
 /// <summary>
 /// Reads JSON of any size token by token, as editors and shells save it: in UTF-8, UTF-16 or UTF-32, with comments and trailing
-/// commas. Bad input causes an <see cref="InvalidDataException"/> that begins with the line.
+/// commas. Bad input causes an <see cref="InvalidDataException"/> whose message begins with the line number.
 /// </summary>
 internal sealed class JsonTokenReader : IDisposable
 {
     /// <summary>
-    /// The limit for a string as the file spells it, which bounds the buffer. It is far above etcd's default limit for a request,
-    /// because operators raise that limit, and because base64 and escapes make a value longer.
+    /// The maximum size of one string in the input, in bytes of UTF-8 before its escapes are decoded. It bounds the buffer. It is
+    /// far above etcd's default limit for a request, because operators raise that limit, and because base64 and escapes make a
+    /// value longer.
     /// </summary>
     public const int MaxTokenBytes = 256 << 20;
 
@@ -28,7 +29,7 @@ internal sealed class JsonTokenReader : IDisposable
     private int _end;
     private bool _isAtEnd;
 
-    /// <param name="input">Is left open.</param>
+    /// <param name="input">The stream to read, which disposing the reader leaves open.</param>
     public JsonTokenReader(Stream input, int maxTokenBytes)
     {
         (_input, _maxTokenBytes) = (input, maxTokenBytes);
@@ -95,7 +96,8 @@ internal sealed class JsonTokenReader : IDisposable
             return null;
         }
 
-        // Before its first message to a terminal, .NET sends these sequences, which set the mode of the keypad.
+        // Before its first message to a terminal, .NET sends these escape sequences to set the mode of the keypad. They are
+        // removed so that the message is recognized in output that was saved from a terminal.
         string text = Encoding.UTF8.GetString(line).Replace("\e[?1h", "", StringComparison.Ordinal)
             .Replace("\e=", "", StringComparison.Ordinal).Trim();
         if (!isMessage(text))
@@ -130,7 +132,10 @@ internal sealed class JsonTokenReader : IDisposable
 
     public void Dispose() => _transcoded?.Dispose();
 
-    /// <summary>JSON begins with ASCII, so zero bytes tell the encoding even without a byte order mark.</summary>
+    /// <summary>
+    /// Returns the encoding if the first four bytes show UTF-16 or UTF-32, and otherwise null. JSON begins with ASCII, so the
+    /// zero bytes reveal UTF-16 even without a byte order mark. UTF-32 needs the mark.
+    /// </summary>
     private static Encoding? DetectWideEncoding(ReadOnlySpan<byte> start) => start switch
     {
         [0xff, 0xfe, 0, 0] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
@@ -142,8 +147,8 @@ internal sealed class JsonTokenReader : IDisposable
 
     private JsonTokenType ReadBuffered()
     {
-        // If the reader knew that the input has ended, it would report a truncated file as a syntax error. This way it
-        // just returns no token, and Next reports that the file ends too early.
+        // isFinalBlock is false even at the end of the input, or the reader would report a truncated file as a syntax error. This
+        // way it just returns no token, and Next reports that the file ends too early.
         var reader = new Utf8JsonReader(_buffer.AsSpan(_start.._end), isFinalBlock: false, _state);
         JsonTokenType token = reader.Read() ? reader.TokenType : JsonTokenType.None;
         Line += _buffer.AsSpan(_start, (int)reader.BytesConsumed).Count((byte)'\n');

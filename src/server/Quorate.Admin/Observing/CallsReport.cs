@@ -6,7 +6,9 @@ using Kind = Quorate.Protocol.Observing.CallRecord.Types.Kind;
 
 namespace Quorate.Admin.Observing;
 
-/// <summary>Merges the records of all members by time, and says what they do not cover.</summary>
+/// <summary>
+/// The result of "calls". It merges the recorded calls of all members by time, and says which calls may be missing.
+/// </summary>
 internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse? Response, string Error)> members,
     CallListRequest request)
 {
@@ -51,7 +53,9 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
 
     public IEnumerable<string> Notes() => Gaps().Append(NoteOnStart());
 
-    /// <summary>Says since when the members have recorded calls. Unlike the gaps, this applies to every report.</summary>
+    /// <summary>
+    /// Says since when the members have recorded calls. Unlike the notes of <c>Gaps</c>, this one applies to every report.
+    /// </summary>
     public string NoteOnStart()
     {
         IEnumerable<string> starts =
@@ -100,8 +104,9 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
     }
 
     /// <summary>
-    /// Returns a note if the requested key's latest change is not among the recorded calls; otherwise null. Without it, readers
-    /// would take the last listed call for the cause of the key's present state.
+    /// Returns a note if the members' responses show that the latest change of the requested key is not among the listed calls.
+    /// Returns null if they do not show that, or if the request excludes writes. Without the note, readers would take the last
+    /// listed call for the cause of the key's present state.
     /// </summary>
     private string? FindUnrecordedChange()
     {
@@ -131,7 +136,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
 
     /// <summary>
     /// Describes the cluster's slow disks and links, and then all its faults. A fault of any member can slow calls down, because
-    /// the quorum must then wait for the remaining members.
+    /// the quorum for a write must then be formed without that member, possibly from slower ones.
     /// </summary>
     private static async Task<string[]> FindCausesAsync(EtcdClient client, CancellationToken cancellation)
     {

@@ -5,10 +5,14 @@ namespace Quorate.Admin.Observing;
 /// <summary>
 /// Adds up each caller's connections, calls, streams, leases and watchers over all members, and lists the running calls.
 /// </summary>
-/// <param name="members">The members that have responded. Those of Quorate 0.4.0 have sent nothing about this.</param>
+/// <param name="members">
+/// The members that have responded. <c>Held</c> is null for those that run Quorate 0.4.0, which does not report resources.
+/// </param>
 internal sealed class HeldResourceReport(IReadOnlyList<(string Member, HeldResources? Held)> members)
 {
-    /// <summary>The title of each figure of a holder, and its name in JSON.</summary>
+    /// <summary>
+    /// The figures that are shown for each caller: the column title, the name in JSON, and the function that returns the value.
+    /// </summary>
     public static readonly (string Title, string Name, Func<Holder, long> Of)[] Figures =
     [
         ("Conns", "connections", each => each.Connections), ("Calls", "running_calls", each => each.Calls),
@@ -48,7 +52,8 @@ internal sealed class HeldResourceReport(IReadOnlyList<(string Member, HeldResou
         })]);
 
     /// <summary>
-    /// The running calls, oldest first. Recent calls of CallLoad are left out, because this report makes them itself.
+    /// The running calls, oldest first. Calls of the method CallLoad that are less than a second old are left out, because that
+    /// is the call with which this report is fetched.
     /// </summary>
     public (string Member, RunningCall Call)[] Calls => field ??=
     [

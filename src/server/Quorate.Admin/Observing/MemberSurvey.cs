@@ -36,8 +36,9 @@ internal static class MemberSurvey
                 continue;
             }
 
-            // Try again only the URLs that may lead to several members and have not failed. "Unimplemented" does not count as a
-            // failure, because other members behind the same URL may have the method.
+            // Try again only the URLs that have not failed and may lead to several members, because they are the client URL of
+            // several members or of none. "Unimplemented" does not count as a failure, because other members behind the same URL
+            // may have the method.
             urls = [.. urls.Where(url => errors.GetValueOrDefault(url) is null or { Code: StatusCode.Unimplemented }
                 && list.Members.Count(each => Has(each, url)) != 1)];
         }

@@ -15,10 +15,16 @@ internal static class SpaceUseReader
     private const int MaxPageKeys = 5000;
     private const int PageBytes = 4 << 20;
 
-    /// <summary>A large database that is not in the page cache takes longer than ordinary calls may.</summary>
+    /// <summary>
+    /// The default time limit for a member's scan of its database. It is far above that of ordinary calls, because a large
+    /// database that is not in the page cache takes long to read.
+    /// </summary>
     private static readonly TimeSpan s_scanTimeout = TimeSpan.FromMinutes(5);
 
-    /// <summary>Uses the first member that responds and has the service. If there is none, reads the keys of another.</summary>
+    /// <summary>
+    /// Asks the first member that responds and has the Space service. If none has it, as with Go etcd, it reads the current keys
+    /// from a member and adds up their sizes, which leaves out the old revisions.
+    /// </summary>
     /// <param name="scanTimeout">The time limit for a member's scan; null for the default.</param>
     /// <exception cref="EtcdException">The request was refused, or no member can be reached.</exception>
     public static async Task<SpaceResponse> ReadAsync(EtcdClient client, SpaceRequest request, TimeSpan? scanTimeout,

@@ -12,10 +12,13 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
 {
     public static readonly string[] Sorts = ["share", "calls", "writes", "bytes", "time", "watchers"];
 
-    /// <summary>A folder is not listed if its listed subfolders account for at least this share of its load.</summary>
+    /// <summary>
+    /// In the view by prefix, a folder is left out if its subfolders account for at least this share of its calls, bytes and
+    /// watchers. <c>ByPrefix</c> decides which folders that applies to, and whether their subfolders count together.
+    /// </summary>
     private const double NearlyAll = 0.95;
 
-    /// <summary>A key is pointed out if it gets at least this share of all calls.</summary>
+    /// <summary>The key with the most calls is highlighted only if it gets at least this share of all calls.</summary>
     private const double Hot = 0.05;
 
     private readonly CallLoadResponse[] _responses = [.. members.Select(each => each.Response).OfType<CallLoadResponse>()];
@@ -67,8 +70,8 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         });
 
     /// <param name="depth">
-    /// The level to list, along with higher folders that have load outside their subfolders. 0 lists all levels, without the
-    /// folders that only repeat one of their subfolders.
+    /// The level of the folders to list. A folder above that level is listed too, unless its subfolders together have nearly all
+    /// of its load. 0 lists all levels, except for folders in which a single subfolder has nearly all of the load.
     /// </param>
     public IEnumerable<TopRow> ByPrefix(int depth)
     {

@@ -16,17 +16,22 @@ internal sealed class TopRow
 
     public string Host { get; init; } = "";
 
-    /// <summary>The prefix or the key.</summary>
+    /// <summary>The prefix or the key that the row is about; empty in the rows of callers and members.</summary>
     public ByteString Prefix { get; init; } = ByteString.Empty;
 
-    /// <summary>Whether the key is longer than <see cref="Prefix"/>.</summary>
+    /// <summary>
+    /// Whether the members have reported only the beginning of a long key, which is then in <see cref="Prefix"/>.
+    /// </summary>
     public bool IsTruncated { get; init; }
 
-    /// <summary>The largest parts of a caller's load.</summary>
+    /// <summary>
+    /// In a caller's row, the largest parts of its load, each for one method and key prefix. Empty in other rows.
+    /// </summary>
     public IReadOnlyList<TopRow> Parts { get; init; } = [];
 
     /// <summary>
-    /// Members may have measured over periods of different lengths, so each figure comes with the length of its period.
+    /// The loads that the members have reported for this row. Each comes with the length of the period that it covers, because
+    /// members may have measured over periods of different lengths.
     /// </summary>
     public required IReadOnlyList<(Load Load, long Milliseconds)> Loads { get; init; }
 

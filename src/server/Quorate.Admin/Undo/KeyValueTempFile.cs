@@ -18,7 +18,7 @@ internal sealed class KeyValueTempFile : IDisposable
         set => _file.Position = value;
     }
 
-    /// <param name="tag">A number to keep with the pair.</param>
+    /// <param name="tag">A number of the caller's choice, such as a line number, which <c>Read</c> returns with the pair.</param>
     public void Write(KeyValue pair, int tag)
     {
         // A value may be very large. It follows the encoded pair, so that neither writing nor reading has to copy it.
@@ -34,7 +34,7 @@ internal sealed class KeyValueTempFile : IDisposable
         _file.ReadExactly(MemoryMarshal.AsBytes(header));
         if (header[1] > HugeValueBytes)
         {
-            // Free earlier copies of a huge value before another is allocated. A plan reads each pair several times, and the
+            // Free earlier copies of a huge value before another is allocated. An import reads each pair several times, and the
             // runtime would otherwise keep all those copies.
             GC.Collect();
         }

@@ -1,8 +1,9 @@
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Recognizes the keys of a Kubernetes API server, which a plan treats specially. Each is written in its own revision, so that a
-/// resumed watch misses none, and is deleted only after all puts, so that no object refers to a deleted owner.
+/// Recognizes the keys of a Kubernetes API server, which an undo or an import treats specially. Each such key is written in its
+/// own revision, so that a watch that resumes after a revision misses none. Such keys are deleted only after all puts, so that no
+/// object refers to a deleted owner.
 /// </summary>
 internal static class KubernetesObjects
 {
@@ -20,8 +21,9 @@ internal static class KubernetesObjects
         step.Key.Span.StartsWith("/registry/"u8) || IsStoredObject((step.Then ?? step.Now)!.Value.Span);
 
     /// <summary>
-    /// Built-in objects in protobuf and encrypted objects each begin with a fixed header. Custom resources are in JSON or CBOR.
-    /// Unlike a manifest that an application keeps in etcd, they always have a creation time and a UID.
+    /// Whether a value looks as if a Kubernetes API server had stored it. Built-in objects in protobuf and encrypted objects each
+    /// begin with a fixed header. Custom resources are in JSON or CBOR. Unlike a manifest that an application keeps in etcd, they
+    /// always have a creation time and a UID.
     /// </summary>
     private static bool IsStoredObject(ReadOnlySpan<byte> value) => value.StartsWith("k8s\0"u8) || value.StartsWith("k8s:enc:"u8)
         || (value is [(byte)'{', ..] or [0xd9, 0xd9, 0xf7, ..]

@@ -16,12 +16,18 @@ internal static class LiveChangeReader
     /// </summary>
     private const int ReportsAtEnd = 3;
 
-    /// <summary>The number of unanswered progress requests after which the watch is given up. They take five minutes.</summary>
+    /// <summary>
+    /// The number of progress requests without any response after which the watch is given up. At one request every 100 ms, that
+    /// takes five minutes.
+    /// </summary>
     private const int MaxQuestions = 3000;
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Returns the changes of the revisions from the first to the last, which the cluster must have reached.</summary>
+    /// <summary>
+    /// Returns the changes in the revisions from <c>first</c> to <c>last</c>, both inclusive. The cluster must have reached
+    /// <c>last</c> already.
+    /// </summary>
     /// <exception cref="EtcdCompactedException">One of the revisions is compacted.</exception>
     /// <exception cref="EtcdException">The user may not read the prefix, or the connection was lost.</exception>
     public static async IAsyncEnumerable<Event> ReadAsync(LivePrefixClient live, long first, long last,
@@ -32,7 +38,8 @@ internal static class LiveChangeReader
             yield break;
         }
 
-        // One revision may have a million changes, which would exceed the size limit of a single response.
+        // One revision may have a million changes, which would exceed the size limit of a single response. The watch therefore
+        // lets the member send a revision in fragments.
         var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
         create.Fragment = true;
         using var watch = new WatchReader(live.Client, create, cancellation)
@@ -64,7 +71,10 @@ internal static class LiveChangeReader
         }
     }
 
-    /// <summary>Waits for a response. While none comes, it asks for the progress.</summary>
+    /// <summary>
+    /// Waits for the next response. Whenever none has come for 100 ms, it requests a progress report, which shows the caller how
+    /// far the watch has come.
+    /// </summary>
     private static async Task<WatchResponse> ReceiveAsync(WatchReader watch)
     {
         Task<WatchResponse> next = watch.ReadAsync();

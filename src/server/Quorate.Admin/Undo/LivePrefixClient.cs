@@ -8,12 +8,15 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// The keys with one prefix in a running cluster. No call needs a permission for other keys. Its methods throw an
-/// <see cref="EtcdException"/> when the cluster refuses a call or stays unavailable.
+/// Reads and writes the keys with one prefix in a running cluster. No call needs a permission for other keys. Its methods throw
+/// an <see cref="EtcdException"/> when the cluster refuses a call or stays unavailable.
 /// </summary>
 internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 {
-    /// <summary>The limit that the client should have for an answer. A page above it is read again with fewer keys.</summary>
+    /// <summary>
+    /// The limit for the size of a response that the underlying <c>EtcdClient</c> should be given. A page of keys that exceeds it
+    /// is requested again with fewer keys.
+    /// </summary>
     public const int MaxAnswerBytes = 64 << 20;
 
     private const int ShrinkFactor = 16;
@@ -23,8 +26,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     private const int MaxAttempts = 20;
 
     /// <summary>
-    /// The attempts for a call that a rate limit refuses. They last long enough for a user who may write one key per second, and
-    /// who has just written a transaction with 128 keys.
+    /// The maximum number of attempts for a call that a rate limit refuses. With a pause of half a second after each, they last
+    /// long enough for a user who may write one key per second, and who has just written a transaction with 128 keys.
     /// </summary>
     private const int MaxAttemptsAtRateLimit = 300;
 
@@ -63,8 +66,10 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// time. While many keys remain, this method therefore narrows the range to the keys that share one more byte with the last
     /// key read. When it has read those, it returns to the wider range.
     /// </remarks>
-    /// <param name="mayAdvance">After a compaction of the revision, read the remaining keys as they are then.</param>
-    /// <exception cref="EtcdCompactedException">The revision is compacted.</exception>
+    /// <param name="mayAdvance">
+    /// Whether to continue if the revision is compacted, by reading each remaining page at the revision that is current then.
+    /// </param>
+    /// <exception cref="EtcdCompactedException">The revision is compacted, and <c>mayAdvance</c> is false.</exception>
     public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
@@ -118,7 +123,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>Reads one key; null if it does not exist.</summary>
-    /// <param name="revision">0 for the current one.</param>
+    /// <param name="revision">The revision to read at; 0 for the current one.</param>
     public async Task<KeyValue?> ReadKeyAsync(ByteString key, long revision, CancellationToken cancellation) =>
         (await RangeAsync(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false))
             .Kvs.FirstOrDefault();
@@ -167,8 +172,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>
-    /// Repeats a call while the cluster elects a leader, or while a rate limit refuses it. Nothing is repeated until the cluster
-    /// has answered once, so that a wrong endpoint is reported at once.
+    /// Repeats a call a limited number of times after a transient error, as during an election, or while a rate limit refuses it.
+    /// Nothing is repeated before the first response has set <c>_clusterId</c>, so that a wrong endpoint is reported at once.
     /// </summary>
     private async Task<T> RepeatAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {

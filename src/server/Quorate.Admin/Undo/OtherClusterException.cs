@@ -3,7 +3,10 @@ using Quorate.CommandLine;
 
 namespace Quorate.Admin.Undo;
 
-/// <summary>A backup does not have the past of this cluster. The message gives the evidence.</summary>
+/// <summary>
+/// Thrown if the earlier state that an undo is to restore, such as one from a backup, is not from this cluster's own history. The
+/// message gives the evidence.
+/// </summary>
 internal sealed class OtherClusterException(string message) : Exception(message)
 {
     public static OtherClusterException ForKey(ByteString key, long revision) =>

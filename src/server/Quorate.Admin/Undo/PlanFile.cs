@@ -4,9 +4,9 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Keeps the steps of a plan in a temporary file between showing and writing them. That guarantees that exactly the steps that
-/// the user has seen are written, even if they do not fit into memory, or if the cluster compacts the old values meanwhile. Of
-/// a key's present state only the revision is kept, because the write needs nothing else for its condition.
+/// Keeps the planned writes of an undo or an import in a temporary file between showing and writing them. That guarantees that
+/// exactly the steps that the user has seen are written, even if they do not fit into memory, or if the cluster compacts the old
+/// values meanwhile. Of a key's present state only the revision is kept, because the write needs nothing else for its condition.
 /// </summary>
 internal sealed class PlanFile : IDisposable
 {
@@ -20,7 +20,7 @@ internal sealed class PlanFile : IDisposable
     /// <summary>The number of steps whose keys belong to Kubernetes.</summary>
     public long KubernetesCount { get; private set; }
 
-    /// <summary>The key of the first such step; null if there is none.</summary>
+    /// <summary>The key of the first step that was added for a Kubernetes object; null if there is none.</summary>
     public ByteString? FirstKubernetesKey { get; private set; }
 
     public void Add(UndoStep step)
@@ -40,9 +40,9 @@ internal sealed class PlanFile : IDisposable
     }
 
     /// <summary>
-    /// Returns the steps in the order in which their keys were created, so that owners precede what they own. Deletions come
-    /// first, to make room in a prefix whose number of keys is limited. Only those of Kubernetes objects come last, because
-    /// its garbage collector would delete an object that still refers to a deleted owner.
+    /// Returns the steps in the order in which their keys were created, so that a Kubernetes object precedes the objects that it
+    /// owns. Deletions come first, to make room in a prefix whose number of keys is limited. Only those of Kubernetes objects
+    /// come last, because the garbage collector of Kubernetes would delete an object that still refers to a deleted owner.
     /// </summary>
     public IEnumerable<UndoStep> Read()
     {

@@ -7,16 +7,16 @@ internal enum UndoAction
     Update,
     Delete,
 
-    /// <summary>Skipped: the key has a later change, which is not to be undone or was not shown.</summary>
+    /// <summary>Skipped: the key was changed after the last revision that is to be undone, or after the plan was made.</summary>
     SkipChanged,
 
-    /// <summary>Skipped: the lease that the key had has ended.</summary>
+    /// <summary>Skipped: the lease that the key would be written with has ended, or belongs to another cluster.</summary>
     SkipLeaseEnded,
 
-    /// <summary>Skipped: the value and the condition together exceed the cluster's limit for a request.</summary>
+    /// <summary>Skipped: even a transaction that writes only this key exceeds the cluster's limit for a request.</summary>
     SkipTooLarge,
 
-    /// <summary>The user may not write the key, or another key of its lease.</summary>
+    /// <summary>Skipped: the user may not write the key, or another key of its lease.</summary>
     SkipDenied,
 
     /// <summary>Skipped by an import: the key has a lease in the file or in the cluster.</summary>

@@ -6,11 +6,15 @@ using Quorate.Protocol;
 
 namespace Quorate.Admin.Undo;
 
-/// <summary>Checks before the first write that a plan fits into the limits of prefixes and into the quota.</summary>
+/// <summary>
+/// Checks, before an undo or an import writes anything, that its planned writes fit into the limits of prefixes and into the
+/// database's quota.
+/// </summary>
 internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitInfo> limits)
 {
     /// <summary>
-    /// Operators usually compact when a prefix or the database is full, but that discards the old revisions that an undo reads.
+    /// A warning for the operator. Operators usually compact when a prefix or the database is full, but that discards the old
+    /// revisions that an undo reads.
     /// </summary>
     public const string CompactionWarning = "Do not compact to free space: without a backup, that destroys the old values";
 
@@ -114,14 +118,17 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
 
         public LimitInfo Limit => limit;
 
-        /// <summary>The use of the prefix after the last put; null if no put adds to it, so that none can be refused.</summary>
+        /// <summary>
+        /// The keys or bytes that the prefix will have after the last put. It is null if no put adds to that number, because the
+        /// limit then cannot refuse any.
+        /// </summary>
         public long? Peak => _ofPuts > 0 ? limit.Used + _ofDeletions + _ofPuts : null;
 
         public void Add(UndoStep step)
         {
             if (step.Then is null && KubernetesObjects.Contain(step))
             {
-                // This key is deleted only after the puts, so it makes no room for them.
+                // The key of a Kubernetes object is deleted only after the puts, so it makes no room for them.
                 return;
             }
 

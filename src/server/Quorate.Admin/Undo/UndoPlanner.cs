@@ -4,7 +4,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Undo;
 
-/// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that lead back to that.</summary>
+/// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that restore that state.</summary>
 internal sealed class UndoPlanner(LivePrefixClient live, UndoTarget target)
 {
     private const int MaxKnownLeases = 100_000;
@@ -46,8 +46,9 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTarget target)
 
     /// <summary>
     /// Checks that the earlier state is really from this cluster. The cluster ID cannot show that, because clusters that were
-    /// started with the same flags have the same ID. But a key that was created by the target revision must be in that state with
-    /// the same creation revision, and must be equal there unless it was modified later.
+    /// started with the same flags have the same ID. But a current key that was created at or before the target revision must
+    /// also be in the earlier state, with the same creation revision. If it has not been modified since the target revision, it
+    /// must be identical there.
     /// </summary>
     private void CheckHistory(ByteString key, KeyValue? now, KeyValue? then)
     {

@@ -9,7 +9,10 @@ namespace Quorate.Admin.Undo;
 /// <param name="HasLeaseEnded">Whether the lease of <paramref name="Then"/> cannot be used any more.</param>
 internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then, bool HasLeaseEnded = false)
 {
-    /// <summary>Stands for the lease of an imported key, whose ID means nothing in this cluster.</summary>
+    /// <summary>
+    /// The lease ID that an imported key gets if the file says that it had a lease. The real ID is unknown or means nothing in
+    /// this cluster.
+    /// </summary>
     public const long ForeignLease = long.MinValue;
 
     public ByteString Key => (Now ?? Then)!.Key;

@@ -5,18 +5,21 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Writes the steps of a plan. Each transaction has the condition that its keys are still as the plan showed them. A step that
-/// cannot be written is reported, and the others continue.
+/// Writes the planned steps of an undo or an import. Each transaction has the condition that its keys are still as the plan
+/// showed them. A step that must be skipped, for example because its key has changed, is reported, and the others continue.
 /// </summary>
 /// <param name="newLeaseTtl">The TTL of a new lease for the keys whose lease has ended; null for no lease.</param>
 /// <param name="report">Gets each step when it is done, with an action that tells whether it was written or skipped.</param>
 internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, Action<UndoStep> report)
 {
-    // These fit the default limits of a cluster. They are lowered when it refuses a transaction.
+    // The most steps and bytes in one transaction. They fit a cluster's default limits, and are lowered when the cluster refuses
+    // a transaction for its number of operations or its size.
     private int _maxSteps = 128;
     private long _maxBytes = 1 << 20;
 
-    /// <summary>The ID of the new lease; 0 if none was needed.</summary>
+    /// <summary>
+    /// The ID of the lease that was granted for the keys whose own lease has ended; 0 if none has been granted.
+    /// </summary>
     public long NewLease { get; private set; }
 
     /// <summary>A revision by which all steps that were reported as written had been written; 0 if there are none.</summary>
@@ -54,8 +57,9 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     }
 
     /// <summary>
-    /// Returns the largest step if it exceeds the cluster's limit for a request. No call reports that limit, so the step is sent
-    /// with a condition that never holds. The cluster then checks its size, but changes no key.
+    /// Returns the largest step if it exceeds the cluster's limit for a request; otherwise null. No call reports that limit, so
+    /// the step is sent in a transaction that cannot write: its condition never holds, or it has no operations. The cluster then
+    /// checks its size, but changes no key.
     /// </summary>
     /// <param name="onlyReads">
     /// Whether to send the value in a comparison instead of a put. That needs no permission to write and adds nothing to the log.
@@ -83,7 +87,8 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         }
         catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded)
         {
-            // A full prefix is no reason to stop here, because the plan's deletions may make room before this step is written.
+            // LimitExceeded means that the prefix is full. That is no reason to stop here, because the plan's deletions may make
+            // room before this step is written.
             return IsTooLarge(error) ? largest : null;
         }
     }
@@ -202,7 +207,8 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         var request = new TxnRequest();
         foreach (UndoStep step in batch)
         {
-            // A key that does not exist has the revision 0.
+            // The condition is that the key has not changed since the plan was made. For a key that does not exist, the
+            // comparison sees the modification revision 0.
             ByteString key = step.Key;
             request.Compare.Add(new Compare
             {
