@@ -1,8 +1,8 @@
-// What the packages use of newer platforms, for those that are built for .NET 8 too.
+// Substitutes for types that .NET 9 introduced, so that the packages that use them can also be built for .NET 8.
 #if !NET9_0_OR_GREATER
 namespace System.Threading
 {
-    /// <summary>A lock with a type of its own; here a monitor does the work.</summary>
+    /// <summary>Stands in for the <c>Lock</c> class of .NET 9, and implements it with a monitor.</summary>
     internal sealed class Lock
     {
         private readonly object _monitor = new();
@@ -22,7 +22,7 @@ namespace System.Threading
 
 namespace System.Runtime.CompilerServices
 {
-    /// <summary>The compiler knows it by its name.</summary>
+    /// <summary>The compiler recognises this attribute by its full name, so this copy works like the one in .NET 9.</summary>
     [AttributeUsage(AttributeTargets.Method | AttributeTargets.Constructor | AttributeTargets.Property, Inherited = false)]
     internal sealed class OverloadResolutionPriorityAttribute(int priority) : Attribute
     {

@@ -16,7 +16,7 @@ public static class EtcdResourceExtensions
 
     /// <summary>
     /// Runs a cluster of one member as a process on loopback, with a health check and a link to its console. Its data is deleted
-    /// when the AppHost stops. <c>WithArgs</c> passes further flags to etcd.
+    /// when the AppHost stops, unless <c>WithDataDirectory</c> is used. <c>WithArgs</c> passes further flags to etcd.
     /// </summary>
     /// <param name="name">The name of the resource and of its connection string.</param>
     /// <param name="port">The port for clients; null to let Aspire choose one.</param>

@@ -20,8 +20,8 @@ internal sealed class TemporaryDataRoot : IDisposable
         Array.ForEach(_root.Parent!.GetDirectories($"{Prefix}*"), DeleteIfUnlocked);
         _lock = File.Open(Path.Combine(_root.FullName, LockName), FileMode.CreateNew, FileAccess.Write, FileShare.None);
 
-        // Writing a byte tells other AppHosts that the lock was taken. They leave a directory with an empty lock file alone,
-        // because its owner may have created the file and not locked it yet.
+        // A length of one byte tells other AppHosts that the lock was taken. They leave a directory with an empty lock file
+        // alone, because its owner may have created the file and not locked it yet.
         _lock.SetLength(1);
 
         // Clean up when the application stops, because DistributedApplication.Run does not dispose this service.
@@ -45,8 +45,8 @@ internal sealed class TemporaryDataRoot : IDisposable
             {
                 file.Open(FileMode.Open, FileAccess.Write, FileShare.None).Dispose();
 
-                // The lock file is deleted last. If the deletion is interrupted, a later run still finds that file and finishes
-                // it.
+                // Delete the members' directories first, so that the lock file goes last. If this is interrupted, a later run
+                // still finds the lock file and deletes the rest.
                 Array.ForEach(root.GetDirectories(), member => member.Delete(recursive: true));
                 root.Delete(recursive: true);
             }

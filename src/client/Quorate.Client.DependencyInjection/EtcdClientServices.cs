@@ -31,7 +31,9 @@ public static class EtcdClientServices
             ? provider.GetRequiredService<EtcdClient>()
             : provider.GetRequiredKeyedService<EtcdClient>(key)), failureStatus, tags));
 
-    /// <summary>Creates a client. It uses the loggers of the program, unless the options have their own.</summary>
+    /// <summary>
+    /// Creates a client. If the options still have the default logger factory, the client gets the program's instead.
+    /// </summary>
     private static EtcdClient Create(IServiceProvider provider, EtcdClientOptions options) =>
         new(options.LoggerFactory == new EtcdClientOptions().LoggerFactory && provider.GetService<ILoggerFactory>() is { } logging
             ? options with { LoggerFactory = logging } : options);

@@ -27,7 +27,10 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
     private long _attemptBegan = time.GetTimestamp();
     private (string Message, long At)? _logged;
 
-    /// <summary>Runs the work until it returns or the token is cancelled. The task never fails.</summary>
+    /// <summary>
+    /// Runs the work, and restarts it after each exception, until it returns or the token is cancelled. The returned task never
+    /// fails.
+    /// </summary>
     public async Task RunAsync(Func<CancellationToken, Task> work, CancellationToken cancellation)
     {
         while (!cancellation.IsCancellationRequested)

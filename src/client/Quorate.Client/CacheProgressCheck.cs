@@ -5,7 +5,8 @@ namespace Quorate.Client;
 
 /// <summary>
 /// Checks the progress reports of a cache's watch. etcd before 3.4.25 and 3.5.8 can report a revision before it has sent the
-/// changes up to it (spec 02 §7.5), and its proxy reports nothing. The cache then asks the cluster whether its range has changed.
+/// changes up to it (spec 02 §7.5), and its proxy reports nothing. With such servers, this class asks the cluster whether the
+/// cached range has changed.
 /// </summary>
 internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, WatchReader reader)
 {
@@ -24,8 +25,8 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
             return reported;
         }
 
-        // The report cannot be trusted, so ask the cluster. If no key in the range is newer than the view, nothing was put. If
-        // the number of keys is also the same, nothing was deleted.
+        // There is no report that can be trusted, so ask the cluster. If no key in the range is newer than the view, nothing was
+        // put. If the number of keys is also the same, nothing was deleted.
         var request = new TxnRequest
         {
             Compare =
@@ -68,7 +69,8 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
         }
         catch (RpcException error)
         {
-            // The affected old versions answer a status request from any user, so a member that denies it must be a newer one.
+            // The old versions that report progress too early answer a status request from any user. A member that denies the
+            // request must therefore run a newer version.
             return error.StatusCode == StatusCode.PermissionDenied ? true : null;
         }
     }

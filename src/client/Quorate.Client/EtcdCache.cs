@@ -6,8 +6,9 @@ using Quorate.Client.Watching;
 namespace Quorate.Client;
 
 /// <summary>
-/// A copy of a range that a watch keeps up to date. It recovers from every error. Whenever its watch was interrupted, it reads
-/// the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one revision.
+/// A copy of a range that a watch keeps up to date. It tries again after every error. Whenever its watch was interrupted, it
+/// reads the range again, because the cluster may have been compacted or restored. Each view shows the complete range at one
+/// revision.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -49,7 +50,7 @@ public class EtcdCache : IAsyncDisposable
     /// The value of <c>ClusterConnection.RevisionReports</c> when the watch was interrupted; <see cref="Never"/> while the watch
     /// runs. A revision that the client received after the interruption may come from a restored cluster. The stale view may have
     /// a higher number and still lack that change, so a caller who waits for such a revision must wait until the range has been
-    /// read again.
+    /// read again. <c>Abandon</c> sets it to -1 when a restore is certain, so that all callers wait.
     /// </summary>
     private long _interruptedAt = Never;
 
@@ -115,7 +116,10 @@ public class EtcdCache : IAsyncDisposable
     /// Returns the current state, and then a new view after each change. A slow reader may skip views, but always gets the
     /// latest.
     /// </summary>
-    /// <exception cref="EtcdException">The user may no longer read the range.</exception>
+    /// <exception cref="EtcdException">
+    /// The cluster refuses the cache's read or watch, for example because the user may no longer read the range. A refusal
+    /// because of a limit or a lack of memory is not thrown.
+    /// </exception>
     public virtual async IAsyncEnumerable<CacheView> ViewsAsync([EnumeratorCancellation] CancellationToken cancellation = default)
     {
         CacheView? last = null;
@@ -149,7 +153,10 @@ public class EtcdCache : IAsyncDisposable
     internal static async Task<EtcdCache> OpenAsync(EtcdClient client, KeyRange range, CancellationToken cancellation) =>
         new(client, range, await ListAsync(client, range, cancellation).ConfigureAwait(false));
 
-    /// <param name="onlyWhile">A watch whose end makes the method return null; null to wait through all watches.</param>
+    /// <param name="onlyWhile">
+    /// A value of <c>_watching</c>. The method returns null once a new read of the range has replaced that watch. Pass null to
+    /// keep waiting across such reads.
+    /// </param>
     private async Task<CacheView?> WaitAsync(long revision, CancellationTokenSource? onlyWhile, CancellationToken cancellation)
     {
         TimeSpan pause = s_progressPause;
@@ -248,7 +255,8 @@ public class EtcdCache : IAsyncDisposable
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token, _watching.Token);
 
         // Start at the revision that the view already has, not at the next one. While a watch waits for a future revision, etcd
-        // reports no progress to the other watches on its stream. The repeated events are ignored below.
+        // reports no progress to the other watches on its stream. The repeated events are ignored below. A watch with a stream of
+        // its own affects no others, and so starts at the next revision.
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
@@ -357,7 +365,7 @@ public class EtcdCache : IAsyncDisposable
             }
             catch (EtcdException error) when (limit > 1 && error is { Code: StatusCode.ResourceExhausted, IsTransient: false })
             {
-                // The page is larger than the client may receive or the member may send.
+                // The page is larger than the client may receive or the member may send, so ask for half as many pairs.
                 limit /= 2;
                 continue;
             }

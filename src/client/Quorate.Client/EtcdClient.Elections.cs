@@ -11,8 +11,8 @@ public partial class EtcdClient
     /// <summary>
     /// Runs a function in one process at a time. The function starts when this process wins the election with the given name. If
     /// the process may have lost the leadership, the function is cancelled, and runs again when the process wins again. The
-    /// method returns when the function returns. It outlasts outages of any length, alarms, restores, and the removal of its key
-    /// or lease.
+    /// method returns when the function returns without having lost the leadership. The method outlasts outages of any length,
+    /// alarms, restores, and the removal of its key or lease.
     /// </summary>
     /// <param name="value">The value that other clients read to find out who leads.</param>
     /// <param name="work">
@@ -167,7 +167,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Reads the next changes. Returns null if they were compacted, so that the caller reads the current leader.
+    /// Reads the next changes. Returns null if they were compacted or the watch was interrupted, so that the caller reads the
+    /// current leader again.
     /// </summary>
     private static async Task<WatchBatch?> NextAsync(IAsyncEnumerator<WatchBatch> changes)
     {

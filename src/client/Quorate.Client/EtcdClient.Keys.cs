@@ -158,7 +158,10 @@ public partial class EtcdClient
             ? ReadForwardsAsync(request, call, revisionOf, cancellation)
             : CallAsync(request, call, isRead: true, cancellation);
 
-    /// <summary>Repeats a read until its revision is not older than one that the client has seen before.</summary>
+    /// <summary>
+    /// Repeats a read, moving from member to member, until its revision is at least the highest that the client has seen. It
+    /// fails after <c>MostOldReads</c> attempts.
+    /// </summary>
     private async Task<TAnswer> ReadForwardsAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, Func<TAnswer, long> revisionOf,
         CancellationToken cancellation)
@@ -197,8 +200,8 @@ public partial class EtcdClient
     };
 
     /// <summary>
-    /// Checks with a linearizable read whether a restore has set the cluster's revision back, and if so lowers the revision that
-    /// the client has seen. Otherwise every member would seem to be behind, and the read would fail.
+    /// Checks whether a restore has set the cluster's revision back. If so, <c>GetRevisionAsync</c> lowers the highest revision
+    /// that the client has seen. Without that, every member would seem to be behind after a restore, and reads would fail.
     /// </summary>
     private async Task NoticeRestoreAsync(ByteString key, CancellationToken cancellation)
     {

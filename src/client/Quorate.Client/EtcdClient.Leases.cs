@@ -8,7 +8,7 @@ public partial class EtcdClient
 {
     /// <summary>
     /// Creates a lease. If it is not renewed in time, the cluster deletes it with all keys that are attached to it. It may
-    /// outlive its time: a new leader, or a restart of the cluster, starts the time of every lease again.
+    /// outlive its time: a new Raft leader, or a restart of the cluster, starts the time of every lease again.
     /// </summary>
     /// <param name="ttl">The time to live. It is rounded up to seconds, and the cluster may raise it to its minimum.</param>
     /// <param name="id">The id of the lease; 0 to let the cluster choose one.</param>
@@ -55,8 +55,8 @@ public partial class EtcdClient
     /// Creates a lease and renews it until the session is disposed. All sessions of a client share one stream for the renewals.
     /// </summary>
     /// <param name="ttl">
-    /// How long the lease lives after this process has crashed or lost its connection; 60 seconds if it is null.
-    /// A new leader or a restart of the cluster starts this time again.
+    /// How long the lease lives after this process has crashed or lost its connection; 60 seconds if it is null. A new Raft
+    /// leader or a restart of the cluster starts this time again.
     /// </param>
     public virtual async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
@@ -69,8 +69,8 @@ public partial class EtcdClient
 
     /// <summary>Waits for the lock with this name. The lock has its own session, which ends with it.</summary>
     /// <param name="ttl">
-    /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null.
-    /// A new leader or a restart of the cluster starts this time again.
+    /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null. A new Raft
+    /// leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached, or the session was lost while waiting.</exception>
     public virtual Task<EtcdLock> LockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
@@ -78,19 +78,20 @@ public partial class EtcdClient
 
     /// <summary>Acquires a lock if it is free. Returns null if somebody holds it. The lock has its own session.</summary>
     /// <param name="ttl">
-    /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null.
-    /// A new leader or a restart of the cluster starts this time again.
+    /// How long the lock stays held after this process has crashed or lost its connection; 60 seconds if it is null. A new Raft
+    /// leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">No member can be reached.</exception>
     public virtual Task<EtcdLock?> TryLockAsync(string name, TimeSpan? ttl = null, CancellationToken cancellation = default) =>
         EtcdLock.OfAsync(LockQueueEntry.AcquireAsync(this, ttl, new LockQueue(name), "", LockQueueEntry.NoWait, cancellation));
 
     /// <summary>
-    /// Keeps a key in the cluster for as long as this process lives. If the key is deleted or expires, it is put again.
+    /// Keeps a key in the cluster until the registration is disposed or this process ends. If the key is deleted or expires, it
+    /// is put again.
     /// </summary>
     /// <param name="ttl">
-    /// How long the key remains after this process has crashed or lost its connection; 60 seconds if it is null.
-    /// A new leader or a restart of the cluster starts this time again.
+    /// How long the key remains after this process has crashed or lost its connection; 60 seconds if it is null. A new Raft
+    /// leader or a restart of the cluster starts this time again.
     /// </param>
     /// <exception cref="EtcdException">The key could not be put the first time.</exception>
     public virtual Task<EtcdRegistration> RegisterAsync(EtcdBytes key, EtcdBytes value, TimeSpan? ttl = null,

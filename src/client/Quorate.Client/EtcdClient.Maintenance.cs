@@ -6,7 +6,8 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>
-/// Maintenance. Each call concerns the member that answers it. To address a certain member, use a client with only its endpoint.
+/// Maintenance. Status, hash, defragmentation and snapshot calls concern only the member that answers. To address a certain
+/// member, use a client with only its endpoint.
 /// </summary>
 public partial class EtcdClient
 {
@@ -55,7 +56,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Returns the free space in the member's database to the file system. The member answers no other calls meanwhile.
+    /// Returns the free space in the member's database to the file system. A Go etcd member blocks reads and writes meanwhile; a
+    /// Quorate member keeps serving.
     /// </summary>
     /// <param name="timeout">The time limit for the call; five minutes if it is null.</param>
     public virtual Task DefragmentAsync(TimeSpan? timeout = null, CancellationToken cancellation = default) => CallAsync(
@@ -72,7 +74,7 @@ public partial class EtcdClient
 
     /// <summary>
     /// Opens a snapshot of the member's database as a stream. The command "etcdutl snapshot restore" accepts its content. The
-    /// last 32 bytes are the SHA-256 hash of the others.
+    /// last 32 bytes are the SHA-256 hash of all bytes before them.
     /// </summary>
     /// <exception cref="EtcdException">
     /// The member cannot be reached. Reading the stream throws it too, if the member is lost before the end.

@@ -15,7 +15,9 @@ public partial class EtcdClient
         CancellationToken cancellation = default) =>
         TryWriteAsync(Condition.IsMissing(key), Operation.Put(key, value, lease), cancellation);
 
-    /// <summary>Changes the value of a key if nobody has changed or deleted it since a revision. It keeps its lease.</summary>
+    /// <summary>
+    /// Changes the value of a key if nobody has changed or deleted it since a revision. The key keeps its lease.
+    /// </summary>
     /// <param name="modRevision">The <see cref="EtcdPair.ModRevision"/> that was read, or the revision of the last write.</param>
     /// <returns>The revision of the change; null if the key has another revision or does not exist.</returns>
     /// <exception cref="EtcdException">See <see cref="EtcdException.MayHaveHappened"/> before you retry.</exception>
@@ -31,8 +33,8 @@ public partial class EtcdClient
     /// Puts a value that the cluster deletes after some time. Each call grants a lease, which exists until that time is over.
     /// </summary>
     /// <param name="ttl">
-    /// The time to live. It is rounded up to seconds, and the cluster may raise it to its minimum. A new leader or a restart of
-    /// the cluster starts this time again.
+    /// The time to live. It is rounded up to seconds, and the cluster may raise it to its minimum. A new Raft leader or a restart
+    /// of the cluster starts this time again.
     /// </param>
     /// <returns>The revision of the change.</returns>
     /// <exception cref="EtcdException">See <see cref="EtcdException.MayHaveHappened"/> before you retry.</exception>

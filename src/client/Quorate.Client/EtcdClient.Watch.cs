@@ -30,7 +30,7 @@ public partial class EtcdClient
         WatchAsync(range, options ?? new WatchOptions(), follows: false, cancellation);
 
     /// <summary>
-    /// Starts a watch. When the method returns, a member has confirmed the watch. It returns all changes after
+    /// Starts a watch. When the method returns, a member has confirmed the watch. The watch returns all changes after
     /// <see cref="EtcdWatch.Revision"/>.
     /// </summary>
     /// <param name="cancellation">Cancels the start, but not the started watch.</param>
@@ -66,7 +66,7 @@ public partial class EtcdClient
             }
             catch (EtcdException error) when (error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
             {
-                // The cluster no longer has the revision that was read.
+                // The cluster no longer has the revision that was read, so start over with a new read.
             }
             finally
             {
@@ -117,7 +117,11 @@ public partial class EtcdClient
         }
     }
 
-    /// <summary>Returns the current revision of the cluster, from a linearizable read of a key that the user may read.</summary>
+    /// <summary>
+    /// Returns the current revision of the cluster, from a linearizable read of a key that the user may read. If it is lower than
+    /// one that the client had seen before the call, the cluster was restored, and the client's highest seen revision is set
+    /// back.
+    /// </summary>
     internal async Task<long> GetRevisionAsync(Google.Protobuf.ByteString key, CancellationToken cancellation)
     {
         long before = Connection.SeenRevision;

@@ -56,7 +56,7 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
             (byte[])[.. outer.Prefix.Span, .. prefix.Wire.Span]) : prefix.Wire));
 
     /// <summary>
-    /// Reads the list of members from the cluster, and replaces the endpoints of the client by their client URLs.
+    /// Reads the list of members from the cluster, and replaces the endpoints of the client by the voters' client URLs.
     /// </summary>
     public virtual Task UseMembersAsync(CancellationToken cancellation = default) =>
         Connection.UseMembersAsync(Options.CallTimeout, cancellation);
@@ -72,7 +72,10 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
         Connection.CallAsync(call, static (calls, options, start) => start(calls, options), isRead,
             timeout ?? Options.CallTimeout, cancellation, _namespace);
 
-    /// <summary>Logs the user in now. Otherwise the client does that before its first call.</summary>
+    /// <summary>
+    /// Logs the user in now, unless the client already has a token. Calling this is optional, because the client also logs in
+    /// before its first call.
+    /// </summary>
     public virtual Task AuthenticateAsync(CancellationToken cancellation = default) =>
         Connection.AuthenticateAsync(null, cancellation);
 

@@ -33,7 +33,10 @@ public class EtcdLock : IAsyncDisposable
     /// </summary>
     public virtual CancellationToken Lost => Entry.Lost;
 
-    /// <summary>True if the lock ended unexpectedly. False while it is held, and after it or its session was disposed.</summary>
+    /// <summary>
+    /// True if the lock was lost while it was held, because its session was lost or somebody deleted its key. Disposing the lock
+    /// or its session is not a loss, and does not reset an earlier one.
+    /// </summary>
     public virtual bool IsLost => Entry.IsLost;
 
     private LockQueueEntry Entry => _entry ?? throw MockErrors.NotOverridden(this);

@@ -4,9 +4,9 @@ using Quorate.Client.Leasing;
 namespace Quorate.Client;
 
 /// <summary>
-/// A key that stays in the cluster for as long as this process lives. It is attached to a lease. It is put again if somebody
-/// deletes it, and after an outage that lasted longer than the lease. If another client overwrites it, it is left to that client
-/// until it is deleted, so that two processes with the same key do not take it from each other without end.
+/// A key that stays in the cluster until this object is disposed or the process ends. The key is attached to a lease. It is put
+/// again if somebody deletes it, and after an outage that lasted longer than the lease. If another client overwrites it, it is
+/// left to that client until it is deleted, so that two processes with the same key do not take it from each other without end.
 /// </summary>
 public class EtcdRegistration : IAsyncDisposable
 {
@@ -24,7 +24,10 @@ public class EtcdRegistration : IAsyncDisposable
     private Task _keeping = Task.CompletedTask;
     private EtcdBytes _value;
 
-    /// <summary>The user may write the key but not read it, so there can be neither conditions nor a watch.</summary>
+    /// <summary>
+    /// Whether the last successful put showed that the user may write the key but not read it. Such a key is put without a
+    /// condition and cannot be watched.
+    /// </summary>
     private bool _isWriteOnly;
 
     /// <summary>Creates an instance for mocking.</summary>
@@ -60,7 +63,9 @@ public class EtcdRegistration : IAsyncDisposable
         }
     }
 
-    /// <summary>Deletes the key.</summary>
+    /// <summary>
+    /// Ends the registration and revokes its lease, which deletes the key unless another client has overwritten it.
+    /// </summary>
     public virtual async ValueTask DisposeAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
@@ -102,7 +107,8 @@ public class EtcdRegistration : IAsyncDisposable
 
             await RegisterAsync(cancellation).ConfigureAwait(false);
 
-            // Revoke the old lease only now. The key may still have been attached to it, and would have vanished for a moment.
+            // Revoke the old lease only after the new put. The key may still have been attached to the old lease, and an earlier
+            // revocation would have deleted it for a moment.
             _ = lost.Session.DisposeAsync().AsTask();
             Client.Connection.Log.RegisteredAgain(Key.ToString());
         }
@@ -113,7 +119,8 @@ public class EtcdRegistration : IAsyncDisposable
         using var either = CancellationTokenSource.CreateLinkedTokenSource(key.Session.Lost, cancellation);
         try
         {
-            // If the key has the lease but another creation revision, it was deleted, and a late put has brought it back.
+            // The key is lost if it is missing. It also counts as lost if it has this lease but another creation revision (IsOwn
+            // is false): it was deleted then, and a late put has brought it back.
             await (_isWriteOnly ? Task.Delay(Timeout.Infinite, either.Token) : key.WaitUntilAsync(
                 pair => pair is null || (pair.Lease == key.Session.LeaseId && !key.IsOwn(pair)), either.Token))
                 .ConfigureAwait(false);

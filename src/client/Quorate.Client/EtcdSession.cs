@@ -73,7 +73,8 @@ public class EtcdSession : IAsyncDisposable
 
     /// <summary>
     /// Ends the lease and releases all locks of the session. If no member can be reached, the method tries again for at most
-    /// <see cref="EtcdClientOptions.CallTimeout"/>, and then continues in the background.
+    /// <see cref="EtcdClientOptions.CallTimeout"/> (5 seconds if that is null), and then continues in the background. After
+    /// <c>Abandon</c>, it does nothing.
     /// </summary>
     public virtual async ValueTask DisposeAsync()
     {

@@ -3,8 +3,9 @@ namespace Quorate.Client;
 /// <summary>
 /// One attempt of a transaction: the reads and writes of a function that runs in
 /// <see cref="EtcdClient.TransactAsync{T}(Func{EtcdWork, Task{T}}, Isolation, CancellationToken)"/>. The writes are collected and
-/// committed in one transaction when the function has returned. Later reads of the function see them. The function may call it
-/// from several tasks at once, and must await them: a write after it has returned throws <see cref="InvalidOperationException"/>.
+/// committed in one transaction when the function has returned. Later reads of the function see them. The function may use this
+/// object from several tasks at once, and must await those tasks: a write after the function has returned throws
+/// <see cref="InvalidOperationException"/>.
 /// </summary>
 public class EtcdWork
 {
@@ -16,7 +17,10 @@ public class EtcdWork
     private long _firstRevision;
     private bool _hasEnded;
 
-    /// <param name="known">The current pairs of the keys, which the previous attempt received when its commit failed.</param>
+    /// <param name="known">
+    /// The result of the previous attempt's failed commit, with the current pairs of the keys that it had read; null if there is
+    /// no such result.
+    /// </param>
     internal EtcdWork(EtcdClient client, Isolation isolation, TransactionResult? known)
     {
         (Client, _isolation) = (client, isolation);
@@ -154,8 +158,8 @@ public class EtcdWork
 
     private async Task<EtcdPair?> ReadAsync(EtcdBytes key, CancellationToken cancellation)
     {
-        // The read is linearizable even if the revision is known, because a member that is behind does not have that revision
-        // yet.
+        // The read stays linearizable, which is the default, even if it names a revision. A serializable read could reach a
+        // member that is behind and does not have that revision yet.
         var options = new RangeOptions { Revision = SeesOneRevision ? Volatile.Read(ref _firstRevision) : 0 };
         RangeResult read = await Client.RangeAsync(key, options, cancellation).ConfigureAwait(false);
         long first = Interlocked.CompareExchange(ref _firstRevision, read.Revision, 0);

@@ -8,8 +8,8 @@ public enum Isolation
 {
     /// <summary>
     /// The function runs again if a key that it has read, or that it writes, was changed between its first read and its commit.
-    /// All reads see the revision of the first one. A function that reads nothing from the cluster has no such revision, so its
-    /// writes are not checked for conflicts.
+    /// The deletion of a key that it only writes does not count. All reads see the revision of the first one. A function that
+    /// reads nothing from the cluster has no such revision, so its writes are not checked for conflicts.
     /// </summary>
     SerializableSnapshot,
 

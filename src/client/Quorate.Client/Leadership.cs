@@ -32,7 +32,8 @@ public class Leadership : IAsyncDisposable
     public virtual CancellationToken Lost => Entry.Lost;
 
     /// <summary>
-    /// True if the leadership ended unexpectedly. False while it lasts, and after it or its session was disposed.
+    /// True if the leadership ended because its session was lost or somebody deleted its key. Disposing the leadership or its
+    /// session is not a loss, and does not reset an earlier one.
     /// </summary>
     public virtual bool IsLost => Entry.IsLost;
 

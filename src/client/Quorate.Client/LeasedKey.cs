@@ -39,18 +39,22 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
 
     public EtcdSession Session => session;
 
-    /// <summary>The creation revision of the key, as of the last answer to a put; 0 if it is not known.</summary>
+    /// <summary>
+    /// The creation revision of the key, as of the last put that succeeded or found the key attached to this session's lease; 0
+    /// before that.
+    /// </summary>
     public long CreateRevision { get; private set; }
 
     /// <summary>
-    /// Whether a request to create the key got no answer, and so may still be applied. Its condition cannot stop it after the key
-    /// was deleted, because a deleted key looks like one that never existed. So the key can reappear for as long as the lease
-    /// lives.
+    /// Whether any request to create the key has ended with an unknown outcome, such as a timeout, and so may still be applied.
+    /// Its condition cannot stop it after the key was deleted, because a deleted key looks like one that never existed. So the
+    /// key can reappear for as long as the lease lives.
     /// </summary>
     public bool MayReturn { get; private set; }
 
     /// <summary>
-    /// Whether any request may have been applied. It is false as long as all of them were refused without an effect.
+    /// Whether a write of this object may have been applied, so that the key may exist. It is false until a request has ended in
+    /// any other way than a refusal without an effect, and then stays true.
     /// </summary>
     public bool MayExist { get; private set; }
 
@@ -62,7 +66,9 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     /// <summary>Puts a value. When the method has returned, no earlier put of this object can replace that value.</summary>
     /// <param name="mayReplace">Decides whether to replace a key that changed. Its argument is null if there is no key.</param>
     /// <param name="read">A read to do in the same transaction; null for none.</param>
-    /// <returns>The result of the transaction, with the read in second place; null if the key was not to be replaced.</returns>
+    /// <returns>
+    /// The result of the transaction, whose second response is that of <c>read</c>; null if <c>mayReplace</c> returned false.
+    /// </returns>
     public async Task<TxnResponse?> PutAsync(EtcdBytes value, Func<EtcdPair?, bool> mayReplace, RangeRequest? read,
         CancellationToken cancellation)
     {
@@ -99,8 +105,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                     (_modRevision, CreateRevision) = (modified, created);
                     if (present.Value.Span.SequenceEqual(value.Memory.Span))
                     {
-                        // The key already has this lease and this value: an earlier attempt succeeded, and only its response was
-                        // lost.
+                        // The key already has this lease and this value, so the put counts as done. Usually an earlier attempt
+                        // has succeeded, and only its response was lost.
                         Volatile.Write(ref _lastPut, modified);
                         return result;
                     }
@@ -115,7 +121,10 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
         }
     }
 
-    /// <summary>Deletes the key. The request cannot delete a later key with the same name.</summary>
+    /// <summary>
+    /// Deletes the key. The request requires the key's creation revision, so a delayed copy cannot delete a later key with the
+    /// same name. If that revision is not known, the key is read first, and left alone unless it has this session's lease.
+    /// </summary>
     public async Task DeleteAsync(CancellationToken cancellation)
     {
         long created = CreateRevision;

@@ -4,8 +4,8 @@ namespace Quorate.Client;
 
 /// <summary>
 /// The keys of those who hold a lock or a leadership or wait for it, in the order of their creation revisions. Each key is
-/// NAME/LEASE and is attached to that lease. etcd's clients in other languages use the same keys (spec 03 §7.1), so all of them
-/// wait for each other.
+/// attached to a lease, and is normally called NAME/LEASE: the lock's name and the lease's id in hexadecimal. etcd's clients in
+/// other languages use the same keys (spec 03 §7.1), so all of them wait for each other.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -81,7 +81,7 @@ internal sealed class LockQueue
     /// </summary>
     /// <returns>
     /// The revision of the read, and the <see cref="MaxHolders"/> blocking keys directly before the entry. The set is null if the
-    /// entry holds the lock. It cannot get the lock while all of them exist, so other deletions need not wake it.
+    /// entry holds the lock. The entry cannot get the lock while all of these keys exist, so other deletions need not wake it.
     /// </returns>
     public async Task<(SortedSet<EtcdBytes>? Blocking, long Revision)?> ReadBlockingAsync(EtcdClient client, string key,
         long created, CancellationToken cancellation)

@@ -17,8 +17,8 @@ namespace Quorate.Client;
 internal sealed class LockQueueEntry
 {
     /// <summary>
-    /// How long an entry exists before it starts to watch its own key for a deletion. Most locks are released sooner, and then
-    /// need no watch.
+    /// How long an entry exists before it starts to watch its own key for a deletion, unless <c>Lost</c> is read earlier. Most
+    /// locks are released sooner, and then need no watch.
     /// </summary>
     private static readonly TimeSpan s_watchDelay = TimeSpan.FromMilliseconds(100);
 
@@ -57,13 +57,19 @@ internal sealed class LockQueueEntry
     /// <summary>The creation revision of the key.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>The revision of the answer that showed that the entry holds the lock.</summary>
+    /// <summary>
+    /// The cluster's revision in the response that showed that the entry holds the lock. It has no meaning before
+    /// <c>AcquireAsync</c> has returned the entry.
+    /// </summary>
     public long AcquiredAt { get; private set; }
 
     /// <summary>A condition that is true while the key exists and belongs to this entry.</summary>
     public Condition IsHeld => Condition.CreateRevision((EtcdBytes)Key, Comparison.Equal, Revision);
 
-    /// <summary>Cancelled when the session has ended or the key was removed.</summary>
+    /// <summary>
+    /// Cancelled if the session ends or somebody else removes the key before the entry has left; <c>LeaveAsync</c> says whether
+    /// leaving cancels it. Reading this property starts the watch on the key at once.
+    /// </summary>
     public CancellationToken Lost
     {
         get
@@ -181,8 +187,8 @@ internal sealed class LockQueueEntry
     }
 
     /// <summary>
-    /// Begins to release a lock whose holder has not disposed it. Code that has kept <see cref="Lost"/> may still be working, so
-    /// that token is cancelled.
+    /// Begins to release a lock whose handle was garbage collected without being disposed. Code that has kept <see cref="Lost"/>
+    /// may still be working, so that token is cancelled. <c>LeaveAsync</c> does that, because such a lock owns its session.
     /// </summary>
     public void LeaveForgotten()
     {
@@ -281,8 +287,9 @@ internal sealed class LockQueueEntry
                 return put;
             }
 
-            // A restore has brought back the key of an earlier entry. Its revision is too old to be a fencing token, so give up
-            // this key's name, and put a new key under another one.
+            // This put did not create the key, and the key is no newer than at its last release, so a restore has brought back
+            // the key of an earlier entry. Its revision is too old to be a fencing token, so give up this key's name, and put a
+            // new key under another one.
             _session.UnusedLockKeys.Retire(Key);
         }
     }
@@ -334,7 +341,7 @@ internal sealed class LockQueueEntry
             }
             catch (OperationCanceledException) when (!stop.IsCancellationRequested && wait.IsCancellationRequested && !isLast)
             {
-                // The time to wait is over.
+                // The time to wait is over. The next iteration reads the queue one last time.
             }
         }
     }

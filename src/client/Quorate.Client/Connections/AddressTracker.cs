@@ -8,7 +8,9 @@ namespace Quorate.Client.Connections;
 /// addresses. Each name is resolved independently, so a slow lookup delays no other. Until a name is resolved, the published list
 /// contains the name itself in place of its addresses.
 /// </summary>
-/// <param name="changed">Receives the whole list after each lookup, one call at a time.</param>
+/// <param name="changed">
+/// Receives the whole list of addresses after each successful lookup and each call of <c>Use</c>, one call at a time.
+/// </param>
 internal sealed class AddressTracker(EtcdClientOptions options, EndpointResolver resolver, ClientLog log,
     Action<IEnumerable<EndpointAddress>> changed, Predicate<EndpointAddress> isConnected)
 {

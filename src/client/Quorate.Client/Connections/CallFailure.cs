@@ -12,7 +12,10 @@ namespace Quorate.Client.Connections;
 /// <summary>Finds out whether the connection of a call has failed, and explains errors to users.</summary>
 internal static class CallFailure
 {
-    /// <summary>The error with which a member that waits with --join refuses HTTP/2 altogether (RFC 9113 §7).</summary>
+    /// <summary>
+    /// The HTTP/2 error code HTTP_1_1_REQUIRED (RFC 9113 §7). A member that is still waiting to join a cluster (--join) refuses
+    /// HTTP/2 connections with it.
+    /// </summary>
     private const long Http11Required = 0xd;
 
     /// <summary>
@@ -79,7 +82,10 @@ internal static class CallFailure
     public static string? AdviceOf(RpcException error) =>
         error.Trailers.GetValueBytes(EtcdException.AdviceTrailer) is { } advice ? Encoding.UTF8.GetString(advice) : null;
 
-    /// <summary>Converts an error that a member returned. It keeps the code, the text and the advice.</summary>
+    /// <summary>
+    /// Converts an error that a member returned. The error for a compacted revision becomes an <c>EtcdCompactedException</c>; any
+    /// other keeps its code, text and advice.
+    /// </summary>
     public static EtcdException Translate(RpcException error, bool mayHaveHappened = false) =>
         EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.Compacted ? new EtcdCompactedException(0, error)
             : new EtcdException(error.StatusCode, error.Status.Detail, error)
@@ -91,8 +97,8 @@ internal static class CallFailure
             };
 
     /// <summary>
-    /// Finds the message that names the cause. It is usually the innermost one. For a refused connection it is the one around it,
-    /// which also has the address.
+    /// Finds the message that names the cause. It is usually that of the innermost exception. For a socket error, such as a
+    /// refused connection, it is that of the enclosing <c>HttpRequestException</c>, which also has the address.
     /// </summary>
     public static string Reason(Exception error)
     {
@@ -133,7 +139,8 @@ internal static class CallFailure
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,
         NoConnectionException or SocketException or TimeoutException => true,
 
-        // The timeout for the connection expired. If the time of the call expires, gRPC reports the status DeadlineExceeded.
+        // A cancellation caused by a timeout means that connecting took too long. It cannot be the call's own deadline, which
+        // gRPC reports with the status DeadlineExceeded instead.
         OperationCanceledException cancelled => cancelled.GetBaseException() is TimeoutException,
         _ => false,
     };

@@ -9,13 +9,14 @@ namespace Quorate.Client.Connections;
 
 /// <summary>
 /// The state that a client shares with the clients that <c>InNamespace</c> creates from it: the endpoints and the token. It also
-/// decides which calls are repeated after a failure. A call is repeated if it found no connection, if a member refused it before
-/// doing anything, or if it changes nothing. Any other call may already have had an effect.
+/// decides which calls are repeated after a failure. A call may be repeated if it found no connection, if a member refused it
+/// before doing anything, or if its caller has declared it safe to repeat (<c>isRead</c>). Any other call may already have had an
+/// effect.
 /// </summary>
 /// <remarks>
-/// A write that a member may have received is never repeated, because a timeout or a lost connection says nothing about its fate:
-/// it may be in the Raft log and be applied later. A second copy could then be applied too, and overwrite what another client
-/// wrote in between. The caller gets <c>EtcdException.MayHaveHappened</c> instead, and decides.
+/// An ordinary write that a member may have accepted is never repeated, because a timeout or a lost connection says nothing about
+/// its fate: it may be in the Raft log and be applied later. A second copy could then be applied too, and overwrite what another
+/// client wrote in between. The caller gets <c>EtcdException.MayHaveHappened</c> instead, and decides.
 /// </remarks>
 internal class ClusterConnection : IAsyncDisposable
 {
@@ -24,8 +25,8 @@ internal class ClusterConnection : IAsyncDisposable
     private const int MostTokens = 3;
 
     /// <summary>
-    /// How often a call is repeated because users or roles changed while it was in flight. The limit is high, because while an
-    /// administrator adds many users, every attempt may coincide with another change.
+    /// The most times that a call is repeated because users or roles changed while it was in flight. The limit is high, because
+    /// while an administrator adds many users, every attempt may coincide with another change.
     /// </summary>
     private const int MostAuthChanges = 50;
 
@@ -34,7 +35,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The time limit for calls that the client makes by itself, if the options have none.</summary>
+    /// <summary>The time limit for logins and for refreshing the member list, if the options have no call timeout.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -68,7 +69,10 @@ internal class ClusterConnection : IAsyncDisposable
 
     public EndpointPool Endpoints { get; }
 
-    /// <summary>The token that calls carry; null before the login, and empty if authentication is off.</summary>
+    /// <summary>
+    /// The token that calls carry. It is null while there is none, as before a login or after a refused token was discarded. It
+    /// is empty if the login found that authentication is off.
+    /// </summary>
     public string? Token
     {
         get => Volatile.Read(ref _token);
@@ -82,15 +86,17 @@ internal class ClusterConnection : IAsyncDisposable
     public long SeenRevision => Volatile.Read(ref _seenRevision);
 
     /// <summary>
-    /// The number of calls of <see cref="Advance"/>. By comparing two readings, a caller can tell whether the client has received
-    /// a revision from the cluster in between.
+    /// The number of calls of <see cref="Advance"/>. By comparing two readings, a caller can tell whether the client has recorded
+    /// a response's revision in between.
     /// </summary>
     public long RevisionReports => Volatile.Read(ref _revisionReports);
 
     /// <summary>Makes a unary call. If it is safe, the call is repeated at another member when a member fails.</summary>
     /// <param name="request">The argument of <paramref name="call"/>, so that callers can pass a static function.</param>
     /// <param name="call">Starts the call at a member. It runs once for each attempt.</param>
-    /// <param name="isRead">The call changes nothing, so it is safe to repeat it even if a member may have received it.</param>
+    /// <param name="isRead">
+    /// The call changes nothing or is idempotent, so it is safe to repeat even if a member may have received it.
+    /// </param>
     /// <param name="timeout">The time limit for all attempts together; null for no limit.</param>
     /// <param name="keys">The namespace of the client that makes the call, if it has one.</param>
     /// <exception cref="EtcdException">The cluster refused the request, or no member can be reached.</exception>
@@ -130,7 +136,8 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>
     /// Whether a call that is safe to repeat may have another attempt. It normally gets two for each endpoint. It gets more if
     /// its HTTP/2 stream was refused, because .NET opens many streams on a new connection before it knows the member's limit. A
-    /// call that a learner has refused may continue for as long as another member may still become ready.
+    /// call that a learner or a diverged member has turned away may continue for as long as another member may still become
+    /// ready.
     /// </summary>
     public bool HasAttemptsLeft(RpcException error, int attempt, Deadline deadline) =>
         attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
@@ -183,8 +190,9 @@ internal class ClusterConnection : IAsyncDisposable
     public bool TryReauthenticate(string error, string? stale = null) => IsStale(error)
         && (ForgetToken(stale)
 
-            // A user who is identified by a client certificate has no token to replace. The member checks the certificate for
-            // each request, and reports this error only if users or roles changed during it, so a plain retry helps.
+            // A client that has no user name and sends no token is identified by its certificate, which the member checks for
+            // each request. AuthOldRevision then only means that users or roles changed during the request, so a plain retry
+            // helps.
             || (Options is { Token: null, ForwardsTokens: false } && ErrorTable.KindOf(error) == EtcdErrorKind.AuthOldRevision));
 
     /// <summary>Discards the token, so that the next call gets a new one. Returns false if the client has no user.</summary>
@@ -251,7 +259,9 @@ internal class ClusterConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Reads the list of members from the cluster, and uses their client URLs from then on.</summary>
+    /// <summary>
+    /// Reads the list of members from the cluster, and makes the voters' client URLs the endpoints, if there are any.
+    /// </summary>
     public async Task UseMembersAsync(TimeSpan? timeout, CancellationToken cancellation)
     {
         MemberListResponse response = await CallAsync(new MemberListRequest(), static (calls, options, request) =>
@@ -319,8 +329,9 @@ internal class ClusterConnection : IAsyncDisposable
 
                 try
                 {
-                    // A member without a leader would keep the call waiting, although another member could serve it. If no member
-                    // has a leader, the call is sent without asking for one: an election may end in time.
+                    // With several endpoints, ask the member to refuse the call if it has no leader, because another member could
+                    // serve it. If the search for a better endpoint has ended and the chosen one is still not ready, let the call
+                    // wait at the member instead: an election may end in time.
                     bool hasChoice = search is not { IsCompleted: true } || endpoint.State == EndpointState.Ready;
                     RequireLeaderInvoker? asking = Endpoints.Count > 1 && hasChoice ? new(connection.Calls) : null;
                     AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? connection.Calls),
@@ -344,7 +355,8 @@ internal class ClusterConnection : IAsyncDisposable
             }
             catch (RpcException error) when (asksForLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
             {
-                // While the others are checked, this member is asked again, because its election may end first.
+                // Check the other endpoints, but wait only briefly for the result. The next attempt may then come back to this
+                // member, which may have a leader by then.
                 endpoint!.Degrade(error.Status.Detail);
                 search ??= Endpoints.CheckOthersAsync(endpoint);
                 await search.WaitAsync(s_searchPause, Options.NetworkTime, cancellation)
@@ -388,8 +400,8 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>
     /// Waits for a response that is late, and meanwhile checks the health of the endpoint. A read is abandoned, so that it can be
     /// retried elsewhere, if the member is silent or has lost its leader. The check is repeated for reads, because a member needs
-    /// some time to notice that loss. A write keeps waiting, because it may still succeed at this member and must not be
-    /// repeated.
+    /// some time to notice that loss. A write keeps waiting until its deadline, because it may still succeed at this member and
+    /// must not be repeated.
     /// </summary>
     private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection, bool isRead,
         bool asksForLeader, Deadline deadline)
@@ -429,9 +441,9 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>
     /// Decides whether to repeat a failed call. Without a connection, no member received the call, so it is always safe to
-    /// repeat. So is a call that a learner refused. If the connection was lost during the call or the member timed out, only
-    /// reads are repeated. A new cluster refuses every call until its members have agreed on a version, so such a call is
-    /// repeated until its time is over.
+    /// repeat. So is a call that a learner or a diverged member has turned away. If the connection was lost during the call or
+    /// the member timed out, only reads are repeated. A new cluster refuses every call with <c>NotCapable</c> until its members
+    /// have agreed on a version, so such a call is repeated until its deadline.
     /// </summary>
     private bool MayRetry(RpcException error, bool isRead, int attempt, Deadline deadline)
     {
@@ -454,7 +466,7 @@ internal class ClusterConnection : IAsyncDisposable
             {
                 await Task.Delay(interval, Options.TimeProvider, _closing.Token).ConfigureAwait(false);
 
-                // Without a time limit, one call that gets no answer would end the refreshing.
+                // Without a time limit, one call that gets no answer would block all later refreshes.
                 await UseMembersAsync(Options.CallTimeout ?? s_ownCallTimeout, _closing.Token).ConfigureAwait(false);
             }
             catch (Exception error)

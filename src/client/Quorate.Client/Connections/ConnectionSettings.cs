@@ -16,7 +16,8 @@ internal sealed record ConnectionSettings
     /// </summary>
     private static readonly TimeSpan s_minDialTimeout = TimeSpan.FromSeconds(2);
 
-    // Members close a connection that is pinged too often. etcd's client has the same limits (spec 03 §9).
+    // The keep-alive settings have lower bounds, because members close a connection that is pinged too often (spec 03 §9). Go
+    // etcdctl also raises the interval to 10 seconds (spec 07 §2).
     private static readonly TimeSpan s_minKeepAliveTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_minKeepAliveTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_defaultKeepAliveTimeout = TimeSpan.FromSeconds(20);
@@ -99,7 +100,9 @@ internal sealed record ConnectionSettings
     }
 
     /// <summary>Returns the TLS options; null if no setting and no endpoint asks for TLS.</summary>
-    /// <exception cref="IOException">A file is unreadable or invalid, or a certificate or its key is missing.</exception>
+    /// <exception cref="IOException">
+    /// A file is unreadable or invalid, or only one of <c>CertFile</c> and <c>KeyFile</c> is set.
+    /// </exception>
     public FileTlsOptions? ReadTls()
     {
         if (Tls is not null)
@@ -120,7 +123,7 @@ internal sealed record ConnectionSettings
             : null;
     }
 
-    /// <summary>Returns the endpoints alone, so that no secret is ever logged.</summary>
+    /// <summary>Returns only the endpoints, because a record's default text would show the password and the token.</summary>
     public override string ToString() => string.Join(',', Endpoints);
 
     private (string? User, string? Password) ReadCredentials() => User.Split(':', 2) switch
@@ -133,8 +136,8 @@ internal sealed record ConnectionSettings
     };
 
     /// <summary>
-    /// Raises a time to a minimum. A time of more than 24 days becomes infinite, because the timers of HTTP connections refuse
-    /// it.
+    /// Raises a time to a minimum. A time of more than <c>int.MaxValue</c> milliseconds (almost 25 days) becomes infinite,
+    /// because the timers of HTTP connections refuse it.
     /// </summary>
     private static TimeSpan AtLeast(TimeSpan minimum, TimeSpan time) => time.TotalMilliseconds > int.MaxValue
         ? Timeout.InfiniteTimeSpan

@@ -71,7 +71,10 @@ internal static class ConnectionString
         return settings;
     }
 
-    /// <summary>Parses one known setting. Configuration sections use it too, so that a text has one meaning.</summary>
+    /// <summary>
+    /// Parses and stores the value of one known setting. Configuration sections are parsed with this method too, so that a value
+    /// means the same there as in a connection string.
+    /// </summary>
     /// <param name="source">Where the setting is from, for the error.</param>
     /// <exception cref="ArgumentException">The value is malformed.</exception>
     public static void Set(EtcdClientSettings settings, string name, string value, string source)

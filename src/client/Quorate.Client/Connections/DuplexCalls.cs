@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace Quorate.Client.Connections;
 
-/// <summary>Sends messages on streams that may end at any time.</summary>
+/// <summary>Helpers for bidirectional gRPC streams, whose connection may end at any time.</summary>
 internal static class DuplexCalls
 {
     /// <summary>

@@ -10,13 +10,14 @@ internal static class EffectiveOptions
     private const string DefaultEndpoint = "http://127.0.0.1:2379";
 
     /// <summary>
-    /// Timeouts above this value are treated as unlimited. Some timers accept at most 24 days, and a handshake gets twice the
-    /// connect timeout, so the limit is half of that.
+    /// A longer call timeout or member refresh interval counts as infinite, and a longer connect timeout is cut to this value. It
+    /// is half of the 24 days that some timers accept, because a handshake gets twice the connect timeout.
     /// </summary>
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(12);
 
     /// <exception cref="ArgumentException">
-    /// There are no endpoints, two endpoints have different users, an interceptor is null, or a time is not positive.
+    /// There are no endpoints, different users are named, a profile is combined with TLS files, an interceptor is null, the
+    /// connect timeout is not positive, or the member refresh interval is negative.
     /// </exception>
     public static EtcdClientOptions Of(EtcdClientOptions options)
     {

@@ -67,16 +67,16 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     public string? Trouble { get; private set; }
 
     /// <summary>
-    /// The timestamp of the last call that failed here. If all endpoints are degraded, the pool prefers the one whose failure is
-    /// oldest.
+    /// The timestamp at which <c>Degrade</c> last reported a failed call or stream; 0 if it never did. When the pool has to
+    /// choose among degraded endpoints, it prefers the one whose failure is oldest.
     /// </summary>
     public long DegradedAt { get; private set; }
 
     public bool LacksLeader => Trouble is { } trouble && ErrorTable.KindOf(trouble) == EtcdErrorKind.NoLeader;
 
     /// <summary>
-    /// Whether the cluster cannot be reached through this endpoint. That takes two failures in a row, because a single one may
-    /// only mean that the connection has to be reopened.
+    /// Whether the cluster cannot be reached through this endpoint, because the connection has failed or the member has no
+    /// leader. That takes two failures in a row, because a single one may only mean that the connection has to be reopened.
     /// </summary>
     public bool IsLost => _failures > 1 && (_state == EndpointState.Failed || LacksLeader);
 
@@ -119,8 +119,8 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     }
 
     /// <summary>
-    /// Checks the connection unless the member sends something within <c>Patience</c>. Streams call this after they have sent a
-    /// message, because unlike unary calls they have no deadline that would reveal a hung member.
+    /// Checks the connection unless the member sends something within <c>Patience</c>. This is called when a stream is opened or
+    /// has sent a message, because unlike a unary call, a stream has no deadline that would reveal a hung member.
     /// </summary>
     public async Task ExpectResponseAsync()
     {
@@ -195,8 +195,8 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
                 await names.ConfirmAsync(address).ConfigureAwait(false);
                 connection = new MemberConnection(address, options, OnLost, disposed);
 
-                // The limit doubles after each of the first two connection attempts that met silence, so that a member that is
-                // merely overloaded is reached in the end.
+                // A new connection gets two connect timeouts to respond. That grows to four and then eight after attempts in a
+                // row got no response, so that a member that is merely overloaded is reached in the end.
                 trouble = await connection.CheckHealthAsync(Limit(2 << Math.Min(_silentDials, 2))).ConfigureAwait(false);
             }
         }
@@ -210,7 +210,10 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         changed(this);
     }
 
-    /// <summary>Retires the connection and returns true if its member has been unhealthy for too long.</summary>
+    /// <summary>
+    /// Called after a health check found the member unhealthy. If that has lasted for <c>s_longestDegraded</c> since the first
+    /// such check, it retires the connection and returns true.
+    /// </summary>
     private bool GivesUp(MemberConnection connection)
     {
         lock (_lock)

@@ -10,11 +10,11 @@ namespace Quorate.Client.Connections;
 /// </param>
 /// <param name="ServerName">The name that the member's certificate must contain.</param>
 /// <param name="Priority">
-/// The priority in the SRV record. An endpoint is used only if no endpoint with a lower number can be reached.
+/// The priority in the SRV record; 0 without such a record. Calls prefer ready endpoints with lower numbers.
 /// </param>
 internal sealed record EndpointAddress(Uri Uri, EndPoint Address, string ServerName, int Priority = 0)
 {
-    /// <summary>Whether the IP address was found for a host name.</summary>
+    /// <summary>Whether the address is an IP address that was resolved from the host name in the URL.</summary>
     public bool HasHostName => Address is IPEndPoint && Uri.HostNameType == UriHostNameType.Dns;
 
     public override string ToString() => Address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : $"{Address}";

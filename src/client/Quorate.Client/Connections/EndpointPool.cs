@@ -6,9 +6,9 @@ using Quorate.Client.Telemetry;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The endpoints of a cluster. The pool gives each call an endpoint that is ready. It connects to an endpoint only when a call
-/// would use it. If that is slow, it also tries the next endpoint and takes the first that responds (as in RFC 8305), so a dead
-/// or hung member delays a call only briefly.
+/// The endpoints of a cluster. The pool gives each call an endpoint that is ready, or a degraded one if there is none. It
+/// connects to an endpoint only when a call would use it. If that is slow, it also tries the next endpoint and takes the first
+/// that responds (as in RFC 8305), so a dead or hung member delays a call only briefly.
 /// </summary>
 internal sealed class EndpointPool : IDisposable
 {
@@ -57,8 +57,9 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// Checks the other endpoints after one member has reported that it has no leader, because the cause may be that another
-    /// member hangs. The task ends as soon as one endpoint has proved to be ready, or when all checks have ended.
+    /// Checks the health of the other endpoints, except lost ones, after one member has reported that it has no leader. An
+    /// endpoint that still counts as ready may belong to the leader that hangs, and must not get the retry. The task ends as soon
+    /// as one endpoint has proved to be ready, or when all checks have ended.
     /// </summary>
     public async Task CheckOthersAsync(Endpoint leaderless)
     {
@@ -87,10 +88,16 @@ internal sealed class EndpointPool : IDisposable
         return HasReady;
     }
 
-    /// <summary>Whether an endpoint is ready, or may become so in time for a call.</summary>
+    /// <summary>
+    /// Whether some endpoint may still serve a call: it has no known trouble, or its member is silent and may only be paused (see
+    /// <c>MayResume</c>).
+    /// </summary>
     public bool HasCandidate(Deadline deadline) => _endpoints.Any(each => each.Trouble is null || MayResume(each, deadline));
 
-    /// <summary>Sends the next call to another endpoint than the last one, also with <see cref="Balancing.Sticky"/>.</summary>
+    /// <summary>
+    /// Moves on to the next endpoint if the balancing is <see cref="Balancing.Sticky"/>. With round robin it does nothing,
+    /// because every call moves on anyway.
+    /// </summary>
     public void Skip()
     {
         Endpoint[] endpoints = _endpoints;
@@ -113,7 +120,7 @@ internal sealed class EndpointPool : IDisposable
 
     /// <summary>
     /// Whether a call should keep waiting for an endpoint that accepts connections but does not respond. Such a member may only
-    /// be paused, so a call waits for it as long as its deadline allows.
+    /// be paused, so a call waits for it until its deadline. A call without a deadline does not, because it might wait forever.
     /// </summary>
     private static bool MayResume(Endpoint endpoint, Deadline deadline) =>
         endpoint is { State: EndpointState.Failed, Failure.IsSilence: true } && deadline.Left is not null;
@@ -171,13 +178,15 @@ internal sealed class EndpointPool : IDisposable
     }
 
     /// <summary>
-    /// Used when no endpoint is ready. It reconnects to the failed endpoints without waiting for their backoff, and returns the
-    /// most promising degraded endpoint; null if there is none.
+    /// Used when no endpoint is ready. Returns the most promising degraded endpoint; null if there is none. It also reconnects to
+    /// each failed endpoint after <c>pause</c> instead of its backoff, or at once if there is no degraded one and the failure is
+    /// older than the call.
     /// </summary>
     /// <param name="arrival">The value of <see cref="Endpoint.ChecksEnded"/> when the call began to wait.</param>
     private static Endpoint? FindLastResort(Endpoint[] endpoints, long arrival, TimeSpan pause)
     {
-        // Prefer a member without a leader to a learner: the former can serve the call after the election, the latter never can.
+        // Members that turn calls away, such as learners, come last. They will refuse this call too, whereas a member without a
+        // leader can serve it after the election.
         Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
             .MinBy(each => (ErrorTable.Is(each.Trouble ?? "", ErrorTraits.TurnedAway), each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))

@@ -3,7 +3,7 @@ namespace Quorate.Client.Connections;
 /// <summary>The state of the connection to an endpoint.</summary>
 internal enum EndpointState
 {
-    /// <summary>No call has needed the endpoint yet.</summary>
+    /// <summary>The client has not tried to connect to the endpoint yet, because no call has needed it.</summary>
     Idle,
 
     /// <summary>
@@ -16,8 +16,8 @@ internal enum EndpointState
     Ready,
 
     /// <summary>
-    /// The member responds but does not serve all calls, like a learner or a member without a leader. It gets calls only while no
-    /// endpoint is ready.
+    /// A call has just failed at the member, or it responds but does not serve all calls, like a learner or a member without a
+    /// leader. The endpoint gets calls only while no endpoint is ready.
     /// </summary>
     Degraded,
 

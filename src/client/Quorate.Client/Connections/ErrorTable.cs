@@ -67,11 +67,12 @@ internal static class ErrorTable
         // etcd 3.4 reports its own time limit with this code (spec 02 §8).
         StatusCode.Unknown when text == "context deadline exceeded" => ErrorTraits.Transient,
 
-        // etcd, and Quorate up to 0.5, may fail a renewal with this code when the leader steps down.
+        // etcd, and Quorate up to 0.5, may fail a lease renewal with this error when the leader steps down.
         StatusCode.Unknown when text == "not a primary lessor" => ErrorTraits.Outage,
 
-        // When a member or proxy of Quorate lacks memory, its message contains the word "response" if the response was what did
-        // not fit. The request may have been applied then, so it must not count as refused.
+        // Errors about a lack of memory or a server's own limits begin with "etcdserver: ", unlike gRPC's size errors. They are
+        // refusals, unless they contain the separate word "response", with which Quorate says that only the response could not be
+        // sent. The request may have been applied then, so it must not count as refused.
         StatusCode.ResourceExhausted => text.StartsWith(EtcdPrefix, StringComparison.Ordinal)
             && !text.Contains(" response ", StringComparison.Ordinal) ? ErrorTraits.Shortage : ErrorTraits.TooLarge,
 

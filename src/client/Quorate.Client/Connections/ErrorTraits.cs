@@ -18,7 +18,7 @@ internal enum ErrorTraits
     /// <summary>The same call may succeed later.</summary>
     Transient = 1 << 2,
 
-    /// <summary>A call that is safe to repeat is retried at once, at another member if possible.</summary>
+    /// <summary>The client itself retries the call if it is safe to repeat, at another member if possible.</summary>
     Retryable = (1 << 3) | Transient,
 
     /// <summary>A watch whose stream fails with this error is resumed on a new stream, instead of failing.</summary>
@@ -27,7 +27,7 @@ internal enum ErrorTraits
     /// <summary>The member, or the network path to it, has failed. Reads are retried, and watches are resumed.</summary>
     Outage = Retryable | Resumable,
 
-    /// <summary>This member serves no such call, but another one may.</summary>
+    /// <summary>This member refuses the call because it is a learner or its data has diverged. Another may serve it.</summary>
     TurnedAway = (1 << 5) | Refused | Retryable,
 
     /// <summary>The token is missing, expired or outdated.</summary>

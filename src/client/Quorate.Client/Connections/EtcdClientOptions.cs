@@ -44,12 +44,13 @@ public sealed record EtcdClientOptions
     public string DiscoveryService { get; init; } = "";
 
     /// <summary>
-    /// The interval at which host names and SRV records are resolved again. They are also resolved before each new connection.
+    /// The interval after which the next call makes the client resolve host names and SRV records again. They are also resolved
+    /// before each new connection.
     /// </summary>
     public TimeSpan AddressRefresh { get; init; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The interval at which the client reads the list of members and uses their client URLs as endpoints, also while it
+    /// The interval at which the client reads the list of members and uses the voters' client URLs as endpoints, also while it
     /// makes no calls; null or zero to keep the endpoints.
     /// </summary>
     public TimeSpan? MemberRefresh { get; init; }
@@ -62,7 +63,7 @@ public sealed record EtcdClientOptions
 
     /// <summary>
     /// The time limit for a TCP connection to one member, and for its response to a health check. A new connection has twice this
-    /// time to become ready.
+    /// time to become ready, and up to eight times after earlier attempts got no response.
     /// </summary>
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
@@ -79,7 +80,8 @@ public sealed record EtcdClientOptions
     public bool NeverReadsBackwards { get; init; }
 
     /// <summary>
-    /// The interval between pings on a connection with open calls. Members close connections with intervals below 5 seconds.
+    /// The interval between pings on a connection with open calls. By default, members close a connection that is pinged more
+    /// often than every 5 seconds.
     /// </summary>
     public TimeSpan KeepAliveTime { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -108,7 +110,8 @@ public sealed record EtcdClientOptions
     /// <summary>
     /// The path of a profile from <c>etcdctl cluster init</c> or <c>cluster issue</c>, which has endpoints, CAs and credentials.
     /// <see cref="Endpoints"/> and <see cref="Tls"/> override their parts of it. The client reads the CAs and the credentials
-    /// again for each connection. Its constructor throws an <see cref="IOException"/> if the file is unreadable or invalid.
+    /// again for each connection. The client's constructor throws an <see cref="IOException"/> if the file is unreadable or
+    /// invalid.
     /// </summary>
     public string? Profile { get; init; }
 

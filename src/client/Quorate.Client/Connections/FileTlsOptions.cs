@@ -8,8 +8,8 @@ namespace Quorate.Client.Connections;
 
 /// <summary>
 /// TLS options whose certificates come from files. This client reads the files again for each connection. Other libraries can use
-/// the options too. They pick up a renewed client certificate as well, unless its file also has intermediate certificates; then
-/// they keep the one that was read first.
+/// the options too. They pick up a renewed client certificate as well, unless its file also has intermediate certificates or the
+/// certificate object does not hold its private key; then they keep the one that was read first.
 /// </summary>
 internal sealed class FileTlsOptions : SslClientAuthenticationOptions
 {
@@ -37,8 +37,8 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
 
     /// <summary>
     /// Parses an endpoint for a client with these options. If the client has a profile or the cluster secret, it uses TLS even
-    /// for an http URL. While a cluster is being converted to use a secret, its members still advertise http URLs, but accept
-    /// both TLS and plain text on those ports.
+    /// for an http URL. The reason is that while a cluster is being converted to use a secret, its members still advertise http
+    /// URLs, but accept both TLS and plain text on those ports.
     /// </summary>
     public static ClientEndpoint ParseEndpoint(string endpoint, SslClientAuthenticationOptions? tls) => ClientEndpoint.Parse(
         tls is FileTlsOptions { Client.Own: ClientProfile or RenewingCertificate }

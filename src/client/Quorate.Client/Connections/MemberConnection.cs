@@ -78,11 +78,15 @@ internal sealed class MemberConnection
     /// </summary>
     public bool IsQuiet => _options.NetworkTime.GetElapsedTime(HeardAt) >= s_quiet;
 
-    /// <summary>Whether the last health check that timed out received nothing at all from the member.</summary>
+    /// <summary>
+    /// Whether the last health check that timed out found the member silent: nothing arrived during that check, or no check on
+    /// this connection was ever answered. It is false until a check times out.
+    /// </summary>
     public bool IsSilent => _isSilent;
 
     /// <summary>
-    /// Whether the server has ignored the id that the client chose for a watch and assigned its own, as etcd's proxy does.
+    /// Whether the server has ignored the id that the client chose for a watch and assigned its own, as etcd's proxy does. Each
+    /// watch on this connection then gets a stream of its own.
     /// </summary>
     public bool ChoosesWatchIds { get; set; }
 
@@ -113,7 +117,8 @@ internal sealed class MemberConnection
     {
         if (Interlocked.Decrement(ref _holders) == 0)
         {
-            // Closing the sockets ends streams as a lost connection does. Disposing the channel would report them as cancelled.
+            // Cancelling _closed closes the sockets, so the remaining streams fail as after a lost connection. The channel is not
+            // disposed, because that would report them as cancelled.
             _disposal.Unregister();
             _ = _closed.CancelAsync();
         }
@@ -156,8 +161,8 @@ internal sealed class MemberConnection
         }
         catch (RpcException error) when (previous is null && CallFailure.LostConnection(error) && CallFailure.IsHttp2Error(error))
         {
-            // A proxy may have reset only this stream and kept the connection, which would count as a response. .NET reports both
-            // cases alike, so check once more: if the connection is intact, the second call opens no new socket.
+            // Either the connection has ended, or a proxy has reset only this stream, which would count as a response. .NET
+            // reports both cases alike, so check once more: if the connection is intact, the second call opens no new socket.
             return await CheckHealthAsync(limit, error).ConfigureAwait(false);
         }
         catch (RpcException error) when (CallFailure.FoundNoConnection(error) || (CallFailure.LostConnection(error)
@@ -231,7 +236,8 @@ internal sealed class MemberConnection
                 .OpenAsync(_address.Address, _options.Proxies, socket => new SocketStream(socket, this), timeout.Token)
                 .ConfigureAwait(false);
 
-            // The first TLS handshake needs no timeout here, because it is part of a health check, which has its own.
+            // Limit the time for the TLS handshake. Until the member has responded once, the handshake is part of the first
+            // health check, which has its own limit.
             timeout.CancelAfter(_hasResponded ? 2 * _options.ConnectTimeout : Timeout.InfiniteTimeSpan);
             return _address.Uri.Scheme != Uri.UriSchemeHttps ? stream
                 : await _security.SecureAsync(stream, _address.ServerName, timeout.Token).ConfigureAwait(false);

@@ -19,7 +19,9 @@ internal static class SrvDiscovery
     /// The name of the cluster, which is appended to the service names with a hyphen; empty for none.
     /// </param>
     /// <param name="lookup">The DNS client; null for one that uses the system's name servers.</param>
-    /// <param name="names">The settings for short names; null for those of this machine.</param>
+    /// <param name="names">
+    /// The resolver settings that expand a short domain to full names; null for those of this machine.
+    /// </param>
     /// <exception cref="SocketException">Neither service has records. The message gives the reason for both.</exception>
     public static async Task<IReadOnlyList<SrvMemberAddress>> FindClientsAsync(string domain, string service,
         CancellationToken cancellation, ILookupClient? lookup = null, ResolverSettings? names = null)

@@ -8,7 +8,7 @@ namespace Quorate.Client;
 /// <see cref="EtcdCache"/> does that by itself.
 /// </summary>
 /// <param name="compactRevision">The oldest revision that still exists; 0 if it is unknown.</param>
-/// <param name="innerException">The error of the call; null if the member cancelled a watch.</param>
+/// <param name="innerException">The error of the call; null if there is none, as when a member cancelled a watch.</param>
 public sealed class EtcdCompactedException(long compactRevision, Exception? innerException)
     : EtcdException(EtcdErrors.Compacted.Code, EtcdErrors.Compacted.Message, innerException)
 {

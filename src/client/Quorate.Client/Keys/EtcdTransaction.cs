@@ -27,7 +27,7 @@ public sealed record EtcdTransaction
     /// <summary>Adds operations that are done if a condition is false.</summary>
     public EtcdTransaction Else(params ReadOnlySpan<Operation> steps) => this with { ElseSteps = [.. ElseSteps, .. steps] };
 
-    // C# 12, the language of .NET 8, expands params only for arrays.
+    // C# 12, the language of .NET 8, expands params only for arrays, so its callers need the overloads below.
 
     /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
     public EtcdTransaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));

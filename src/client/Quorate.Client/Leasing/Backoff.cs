@@ -1,6 +1,6 @@
 namespace Quorate.Client.Leasing;
 
-/// <summary>The pauses between attempts. They grow from 100 ms to 2 s.</summary>
+/// <summary>The pauses between attempts. They double each time, from 100 ms to 2 s.</summary>
 internal sealed class Backoff(TimeProvider time)
 {
     private static readonly TimeSpan s_longest = TimeSpan.FromSeconds(2);

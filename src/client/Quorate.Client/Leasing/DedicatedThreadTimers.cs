@@ -9,7 +9,9 @@ internal sealed class DedicatedThreadTimers : TimeProvider
 {
     private static readonly TimeSpan s_idleLifetime = TimeSpan.FromSeconds(20);
 
-    /// <summary>The pending timers, ordered by their due times. Locking this set guards all fields of the class.</summary>
+    /// <summary>
+    /// The pending timers, ordered by their due times. Locking this set also guards <c>_freeThreads</c> and <c>_nextLook</c>.
+    /// </summary>
     private readonly SortedSet<Timer> _timers =
         new(Comparer<Timer>.Create((one, other) => (one.Due, one.Number).CompareTo((other.Due, other.Number))));
 
@@ -17,7 +19,8 @@ internal sealed class DedicatedThreadTimers : TimeProvider
     private int _freeThreads;
 
     /// <summary>
-    /// The time by which an idle thread will check the timers again. A timer that is due later need not wake a thread.
+    /// The time by which an idle thread will check the timers again; <c>MaxValue</c> if no check is planned. A timer that is due
+    /// later need not wake a thread.
     /// </summary>
     private TimeSpan _nextLook = TimeSpan.MaxValue;
 
@@ -25,7 +28,7 @@ internal sealed class DedicatedThreadTimers : TimeProvider
 
     private TimeSpan Now => GetElapsedTime(0);
 
-    /// <param name="callback">It must not throw.</param>
+    /// <param name="callback">It must not throw, because nothing on the timer's thread catches exceptions.</param>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
         var timer = new Timer(this, Interlocked.Increment(ref _lastNumber), callback, state);

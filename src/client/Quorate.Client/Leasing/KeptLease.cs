@@ -6,11 +6,11 @@ namespace Quorate.Client.Leasing;
 /// <summary>A lease that a <see cref="LeaseKeeper"/> renews. Its renewal timestamps are guarded by the keeper's lock.</summary>
 /// <remarks>
 /// <para>
-/// The holder of a lock must learn of the loss of its lease before the cluster can give the lock to another process. The leader
-/// counts the time to live from the moment at which it handles a renewal, which is never before the client sent it. This class
-/// counts from the sending, and declares the lease lost after only a part of that time (<c>RenewalOptions.TrustedPart</c>). So it
-/// gives up first, however long the response took. Counting from the response would add the network's delay, and two holders
-/// could overlap.
+/// The holder of a lock must learn of the loss of its lease before the cluster can give the lock to another process. The Raft
+/// leader counts the time to live from the moment at which it handles a renewal, which is never before the client sent it. This
+/// class counts from the sending, and declares the lease lost after only a part of that time (<c>RenewalOptions.TrustedPart</c>).
+/// So it gives up first, however long the response took. Counting from the response would add the network's delay, and two
+/// holders could overlap.
 /// </para>
 /// <para>
 /// The argument compares only durations, so it needs clocks that run at about the same rate, but not synchronised ones. A process
@@ -28,7 +28,10 @@ internal sealed class KeptLease : IDisposable
     private readonly CancellationTokenSource _left = new();
     private int _interruptions;
 
-    /// <summary>The timestamp at which the lease counts as lost.</summary>
+    /// <summary>
+    /// The timestamp at which the lease counts as lost unless it is renewed first. It is <c>long.MaxValue</c> if the options set
+    /// no such limit, and after disposal.
+    /// </summary>
     private long _trustedUntil = long.MaxValue;
 
     /// <summary>Creates the object. Its time begins with the first call of <see cref="Renew"/>.</summary>
@@ -102,12 +105,15 @@ internal sealed class KeptLease : IDisposable
     public TimeSpan Ttl { get; private set; }
 
     /// <summary>
-    /// The timestamp of the last request that renewed the lease. The member may have renewed it right then, so the time to live
-    /// counts from the request and not from the answer.
+    /// The timestamp at which the client sent the last request that granted or renewed the lease. The member may have renewed it
+    /// right then, so the time to live counts from the request and not from the answer.
     /// </summary>
     public long RenewedAt { get; private set; }
 
-    /// <summary>The timestamp at which the renewal that has no response yet was sent; null if there is none.</summary>
+    /// <summary>
+    /// The timestamp at which the renewal that has no response yet was sent; null if there is none. A new stream resets it,
+    /// because requests on the old one will never be answered.
+    /// </summary>
     public long? AskedAt { get; set; }
 
     public void Renew(TimeSpan ttl)

@@ -56,8 +56,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// The time until the next renewal of any lease; zero while a renewal awaits its response. <c>EtcdTestCluster</c> advances
-    /// its clock by at most this much at a time, so that no session misses a renewal.
+    /// The time until the next renewal of any lease. It is zero or negative while a renewal is due or awaits its response, and
+    /// <c>MaxValue</c> without leases. <c>EtcdTestCluster</c> advances its clock by at most this much at a time, so that no
+    /// session misses a renewal.
     /// </summary>
     public TimeSpan UntilRenewal
     {
@@ -108,8 +109,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Repeats the revocation until a member answers or the client is disposed, however long that takes. A lease does not expire
-    /// while the cluster is down: after a restart, the members give every lease its full time again.
+    /// Repeats the revocation until it succeeds, fails with an error that is not transient, or the client is disposed, however
+    /// long that takes. A lease does not expire while the cluster is down: after a restart, the members give every lease its full
+    /// time again.
     /// </summary>
     private async Task RevokeAsync(KeptLease lease)
     {
@@ -161,7 +163,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             }
             catch (Exception error)
             {
-                // No error may end the loop, because all later leases of the client would expire too.
+                // No error may end the loop, because nothing would then renew the client's leases, including future ones.
                 (failure, refusal) = (CallFailure.Reason(error), AsLastingRefusal(error));
             }
 
@@ -311,14 +313,20 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         }
     }
 
-    /// <summary>Returns the error for users if another member or a later attempt would refuse too; otherwise null.</summary>
+    /// <summary>
+    /// Converts an error to an <c>EtcdException</c> if it is a refusal that another member or a later attempt would repeat, such
+    /// as a missing permission. Returns null for all other errors.
+    /// </summary>
     private static EtcdException? AsLastingRefusal(Exception error) =>
         (error is RpcException call ? CallFailure.Translate(call) : error) is EtcdException { IsTransient: false } refusal
         && refusal.Is(ErrorTraits.Refused) && !refusal.Is(ErrorTraits.Shortage) ? refusal : null;
 
     private static bool IsDue(KeptLease lease) => lease.AskedAt is null && lease.UntilDue <= TimeSpan.Zero;
 
-    /// <summary>How long to wait for an answer before the keeper tries another member.</summary>
+    /// <summary>
+    /// How long the keeper waits for the answer to a renewal before it tries another member: a fifth of the time to live, kept
+    /// between 0.5 and 5 seconds.
+    /// </summary>
     private static TimeSpan Patience(KeptLease lease) =>
         TimeSpan.FromTicks(Math.Clamp(lease.Ttl.Ticks / 5, s_shortestPatience.Ticks, s_longestPatience.Ticks));
 
@@ -334,8 +342,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Returns when to look again at a lease whose renewal is in flight. Normally that is when the response becomes late. But a
-    /// response does not wake the loop, so if the next renewal could be due before then, the loop wakes for that.
+    /// Returns the time until the keeper must look again at a lease whose renewal has been in flight for <c>waited</c>. Normally
+    /// that is when the response becomes late. But a response does not wake the loop in <c>ServeAsync</c>, so if the next renewal
+    /// could be due before then, the loop wakes for that.
     /// </summary>
     private static TimeSpan UntilCheck(KeptLease lease, TimeSpan waited) =>
         (waited < lease.Interval && lease.Interval < Patience(lease) ? lease.Interval : Patience(lease)) - waited;
@@ -357,7 +366,10 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
         }
     }
 
-    /// <summary>Returns true if no lease is left. The background task then ends, and the next lease starts a new one.</summary>
+    /// <summary>
+    /// Returns true if no lease is left or the keeper is disposed. The background task must then end; <c>Keep</c> starts a new
+    /// one for the next lease.
+    /// </summary>
     private bool IsIdle()
     {
         lock (_lock)

@@ -9,7 +9,10 @@ internal sealed class LocalLockQueue
 {
     private readonly Lock _lock = new();
 
-    /// <summary>The waiting tasks for each name that somebody uses. A list is created when a second task comes.</summary>
+    /// <summary>
+    /// Has an entry for each lock name whose turn is taken. Its value lists the tasks that wait for the turn, and is null until
+    /// the first of them comes.
+    /// </summary>
     private readonly Dictionary<EtcdBytes, LinkedList<TaskCompletionSource>?> _waiting = [];
 
     /// <summary>Takes the turn for a lock name without waiting. Returns false if another task has it.</summary>

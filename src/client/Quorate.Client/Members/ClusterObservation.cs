@@ -6,7 +6,10 @@ namespace Quorate.Client.Members;
 /// <param name="History">
 /// The id of the cluster's lineage, which distinguishes it from another cluster with the same cluster id; 0 if it is unknown.
 /// </param>
-/// <param name="Urls">For each member that has answered, the URL at which it did; null for the client's own endpoints.</param>
+/// <param name="Urls">
+/// For each member that has answered, the URL at which it did; null if it was reached through the client's own connection, which
+/// is used with a discovery domain.
+/// </param>
 internal sealed record ClusterObservation(ulong ClusterId, ulong History, ClusterVerdict Verdict,
     IReadOnlyDictionary<ulong, string?> Urls)
 {

@@ -33,7 +33,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         string?[] urls = UrlsToAsk();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
 
-        // Choose the voter whose view is the most recent. A deposed leader may still claim to lead, so the highest term decides.
+        // Choose the voter whose view is the most recent. Voters that know a leader come first. A deposed leader may still claim
+        // to lead, so among those the highest term decides, and within a term the leader itself is preferred.
         Answer source = answers.Where(each => !each.Status.IsLearner).OrderByDescending(each => each.Status.Leader != 0)
             .ThenByDescending(each => each.Status.Header.RaftTerm).ThenByDescending(each => each.Status.Leader == each.Id)
             .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
@@ -42,8 +43,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             .Select(each => each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
         bool isConfirmed = await ListAsync(source, cancellation).ConfigureAwait(false);
 
-        // A member whose linearizable read failed counts as behind only if the same read succeeded at the chosen voter. Otherwise
-        // the whole cluster may be at fault.
+        // A member whose linearizable read failed counts as behind only if the same read succeeded at the chosen voter
+        // (isConfirmed). If it failed there too, the whole cluster may be at fault.
         answers = [.. (await reads.ConfigureAwait(false)).Select(each => isConfirmed ? each : each with { IsBehind = false })];
         if (UrlsToAsk().Except(urls).ToArray() is { Length: > 0 } added)
         {
@@ -54,8 +55,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         IEnumerable<string> alarms = ((string[])["NOSPACE", "CORRUPT"])
             .Where(alarm => source.Status.Errors.Any(text => text.Contains($"alarm:{alarm}", StringComparison.Ordinal)));
 
-        // The linearizable read can also fail just because the cluster is slow. The leader then still counts as confirmed if a
-        // majority of the voters names it.
+        // The linearizable read at the chosen voter, which confirms the leader, can also fail just because the cluster is slow.
+        // The leader then still counts as confirmed if a majority of the voters names it.
         ulong named = source.Status.Leader;
         isConfirmed |= answers.Count(each => !each.Status.IsLearner && each.Status.Leader == named)
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
@@ -84,7 +85,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
 
     /// <summary>
     /// Returns what a member's report says about its connections, and an entry for the sender itself, which is evidently running.
-    /// The report of a member that is cut off from the leader is ignored.
+    /// The report of a member that is cut off from the leader is ignored, unless no leader is confirmed (<c>leader</c> is 0).
     /// </summary>
     private static Contact[] ContactsOf(ContactListResponse report, ulong leader)
     {
@@ -100,8 +101,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
 
-        // Only members that follow the current leader count as witnesses. One that is cut off would report healthy members as
-        // unreachable.
+        // Only members that follow the current leader count as witnesses, because one that is cut off would report healthy
+        // members as unreachable. Without a confirmed leader, all count.
         Answer[] witnesses = [.. answers.Where(each => each.Status.Leader == leader || leader == 0)];
         Contact[] contacts =
             [.. witnesses.SelectMany(each => each.Contacts).Concat(heard).Where(contact => contact.MemberId == member.ID)];
@@ -142,8 +143,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Returns the URLs at which to ask for a status; null stands for the client's own connection. The members' advertised URLs
-    /// come first and so take precedence, because an endpoint can be a proxy that leads to a different member each time.
+    /// Returns the URLs at which to ask for a status; null stands for the client's own connection, which replaces its endpoints
+    /// if it has a discovery domain. The members' advertised URLs come first and so take precedence, because an endpoint can be a
+    /// proxy that leads to a different member each time.
     /// </summary>
     private string?[] UrlsToAsk()
     {
@@ -169,15 +171,16 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         }
         catch (EtcdException error) when (error.IsTransient)
         {
-            // The member named a leader, but the read failed. A leader keeps its role for a moment after it has lost its
-            // majority, so this one is not confirmed.
+            // Keep the old list. Even if the member has named a leader, that leader is not confirmed, because a leader keeps its
+            // role for a moment after it has lost its majority.
             return false;
         }
     }
 
     /// <summary>
-    /// Tests with a linearizable read whether a voter keeps up, and marks it as behind if not. The status alone does not show
-    /// that: a voter whose disk hangs still reports its status, but cannot finish such a read.
+    /// Tests with a linearizable read whether a voter keeps up, and marks it as behind if the read times out or fails for lack of
+    /// space. Learners and members without a leader are not tested. The status alone does not show that: a voter whose disk hangs
+    /// still reports its status, but cannot finish such a read.
     /// </summary>
     private async Task<Answer> ReadAsync(Answer answer, CancellationToken cancellation)
     {
@@ -217,8 +220,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             (answers, errors) = await AskAsync(urls, cancellation).ConfigureAwait(false);
         }
 
-        // Older members report their status without a login, and newer ones require one. Fail if the login is missing, because
-        // otherwise the newer members would be reported as dead.
+        // Older versions report their status without a login, and newer ones require one. Fail if the login is missing
+        // (UserNameEmpty), or the newer members would be reported as dead. Also fail on a permanent error if no member has
+        // answered.
         EtcdException? refusal =
             errors.Find(error => error.Kind == EtcdErrorKind.UserNameEmpty || (answers.Count == 0 && !error.IsTransient));
         return refusal is null ? answers : throw refusal;
@@ -271,7 +275,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         }
         catch (EtcdException error)
         {
-            // Go etcd does not have this service, and a diverged member refuses it.
+            // The status is usable without a report. Go etcd does not have the Contacts service, and a member whose data has
+            // diverged refuses the call.
             return new Answer(url, status) { HasDiverged = error.Kind == EtcdErrorKind.MemberDiverged };
         }
     }
