@@ -5,13 +5,14 @@ namespace Quorate.Client;
 
 /// <summary>
 /// <para>
-/// Tracks the lock keys that a session no longer uses. If such a key reappears, nobody would release it, and it would block its
-/// lock for as long as the session lives. So a background loop looks for them among the keys of the lease. There are two kinds:
+/// Tracks the lock keys that a session no longer uses. If such a key reappeared, nobody would release it, and it would block its
+/// lock for as long as the session lives. So a background loop looks for these keys among those attached to the session's lease.
+/// There are two kinds:
 /// </para>
 /// <para>
 /// A released key was deleted, and may be used again. A restore from a snapshot can bring it back, and it is then retired. The
-/// loop checks for that whenever the renewal of the lease was interrupted, and also once in each time to live, because a proxy
-/// can hide an interruption.
+/// loop checks for that whenever the renewal of the lease was interrupted, and also once in each time to live or each minute,
+/// whichever is shorter, because a proxy can hide an interruption.
 /// </para>
 /// <para>
 /// A retired key may exist or appear at any time, because its deletion failed or a put without an answer may still arrive. The
@@ -41,7 +42,7 @@ internal sealed class UnusedLockKeys(EtcdSession session)
     /// Chooses the key for a new entry of a queue, and marks it as used. If the usual key is retired, a suffix is appended to
     /// make a name that is not.
     /// </summary>
-    /// <returns>The key, and its creation revision at its last use or 0.</returns>
+    /// <returns>The key, and the creation revision with which it was last released; 0 if none is remembered.</returns>
     public (string Key, long LastCreated) Take(string usualKey)
     {
         lock (Released)
@@ -55,8 +56,8 @@ internal sealed class UnusedLockKeys(EtcdSession session)
     }
 
     /// <param name="interruptions">
-    /// The lease's count of interruptions when the key was taken. If it has grown since, the cluster may have been restored, so
-    /// the keys are checked at once.
+    /// How often the renewal of the lease had been interrupted before the key was taken. If that count has grown since, the
+    /// cluster may have been restored, so the keys are checked at once.
     /// </param>
     public void Release(string key, long created, int interruptions)
     {
@@ -150,8 +151,8 @@ internal sealed class UnusedLockKeys(EtcdSession session)
         }
         catch (EtcdException error) when (error.IsTransient || Retired.IsEmpty)
         {
-            // A permanent error, such as a missing permission, is ignored while there is no retired key to delete. Otherwise it
-            // propagates to the loop, which logs it.
+            // A permanent error, such as a missing permission, is ignored while there is no retired key to delete. If there is
+            // one, the filter lets the error propagate to the background loop, which logs it and starts again.
             return !error.IsTransient;
         }
     }

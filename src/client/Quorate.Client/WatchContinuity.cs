@@ -13,8 +13,8 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     private bool _isStarted;
 
     /// <summary>
-    /// For a watch on a single key, the revision of that key's last known change: 0 if the key was missing, and null if nothing
-    /// is known.
+    /// The revision of the watched key's last known change: 0 if the key was missing at the start and has had no event since, and
+    /// null if nothing is known. Only watches on a single key use it.
     /// </summary>
     private long? _changedAt;
 
@@ -22,8 +22,8 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     {
         _cluster = response.Header.ClusterId != 0 ? response.Header.ClusterId : _cluster;
 
-        // When etcd's proxy adds a watch to one that it already has, its confirmation carries the next revision, which the
-        // cluster has not reached yet. Subtract one, or a later confirmation could look like a step back.
+        // When etcd's proxy merges a new watch with one that it already has, the confirmation (Created) carries the next
+        // revision, which the cluster has not reached yet. Subtract one, or a later confirmation could look like a restore.
         _revision = Math.Max(_revision, response.Header.Revision - (response.Created ? 1 : 0));
         if (response.Events.Count > 0)
         {
@@ -32,7 +32,9 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     }
 
     /// <summary>
-    /// Returns true if a member that has confirmed the watch belongs to another cluster, or the cluster's revision has gone back.
+    /// Returns true if the member that has confirmed a resumed watch belongs to another cluster, or if the cluster's revision has
+    /// gone back, as after a restore. For the first confirmation it returns false, and only looks up the last change of a single
+    /// key.
     /// </summary>
     /// <exception cref="EtcdException">No member can tell the current revision now.</exception>
     public async Task<bool> IsReplacedAsync(ResponseHeader confirmation, CancellationToken cancellation)
@@ -56,11 +58,11 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
     }
 
     /// <summary>
-    /// Returns the revision at which a watch can continue although the revision <paramref name="next"/> was compacted; null if it
-    /// cannot. That is possible for a single key that still had its last known value at the compacted revision. An older value
-    /// comes from a restore, which marks the history as compacted to end the watches. Skipping is safe because the key exists at
-    /// the compacted revision and was last changed before <paramref name="next"/>, so the removed history has no event for it.
-    /// For a range, a deletion could have been missed.
+    /// Returns the revision at which a watch can continue although its next revision, <paramref name="next"/>, was compacted;
+    /// null if it cannot. It can continue only if it watches a single key that exists at the compacted revision and was last
+    /// changed before <paramref name="next"/>, because the removed history then has no event for that key. For a range, or a key
+    /// known to have been missing, a deletion could have been missed. A last change before <c>_changedAt</c> is refused too: it
+    /// comes from a restore, which marks the history as compacted to end the watches.
     /// </summary>
     public async Task<long?> SkipCompactionAsync(long next, long compacted, CancellationToken cancellation)
     {
@@ -86,7 +88,7 @@ internal sealed class WatchContinuity(EtcdClient client, KeyRange range)
 
     /// <summary>
     /// Returns whether the revision of the whole cluster is below one that the watch has seen. A low revision from one member may
-    /// only mean that this member lags, so a linearizable read decides.
+    /// only mean that this member lags, so a linearizable read decides. If that read fails permanently, the result is false.
     /// </summary>
     private async Task<bool> HasGoneBackAsync(CancellationToken cancellation)
     {

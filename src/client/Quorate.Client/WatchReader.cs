@@ -42,7 +42,9 @@ internal sealed class WatchReader : IDisposable
     private int _isDisposed;
     private bool _isStarted;
 
-    /// <summary>When the stream was opened at a member that has no leader; null for a stream that requires a leader.</summary>
+    /// <summary>
+    /// The timestamp at which the latest stream was opened, if its member had no leader; null if it requires a leader.
+    /// </summary>
     private long? _leaderlessSince;
 
     /// <param name="headers">Additional headers for the member; null for none.</param>
@@ -60,7 +62,9 @@ internal sealed class WatchReader : IDisposable
         ClientTelemetry.Watches.Add(1);
     }
 
-    /// <summary>Whether to return the first answer, which only confirms the watch.</summary>
+    /// <summary>
+    /// Whether <c>ReadAsync</c> returns the next confirmation of the watch. It is cleared once one has been returned.
+    /// </summary>
     public bool ReportsCreation { get; set; }
 
     /// <summary>
@@ -75,7 +79,7 @@ internal sealed class WatchReader : IDisposable
     /// <summary>The time limit for the start of the watch; null for no limit.</summary>
     public TimeSpan? StartLimit { get; init; }
 
-    /// <summary>Whether the watch ends if its member loses the leader. Otherwise it continues at another member.</summary>
+    /// <summary>Whether the watch ends if its member loses the leader. If false, it continues at another member.</summary>
     public bool NeedsLeader { get; init; }
 
     /// <summary>
@@ -99,13 +103,19 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool NeverResumes { get; init; }
 
-    /// <summary>Called on each interruption, with the error if a limit or a lack of memory caused it, or else null.</summary>
+    /// <summary>
+    /// Called on each interruption. The argument is null, unless the endpoints have refused the watch in turn because of a limit
+    /// or a lack of memory; it is then the last refusal.
+    /// </summary>
     public Action<EtcdException?>? Interrupted { get; init; }
 
-    /// <summary>Whether a stream has failed since the reader was created.</summary>
+    /// <summary>
+    /// Whether the watch was ever interrupted and had to be reopened, for example because a stream failed, or because a member
+    /// refused the watch after it had started.
+    /// </summary>
     public bool WasInterrupted { get; private set; }
 
-    /// <summary>The endpoint of the current stream.</summary>
+    /// <summary>The endpoint of the latest stream, even if that has ended; null while an endpoint is being chosen.</summary>
     public Endpoint? Endpoint => _route?.Endpoint;
 
     /// <inheritdoc cref="WatchSubscription.ConfirmedAt"/>
@@ -146,8 +156,8 @@ internal sealed class WatchReader : IDisposable
                 if (_subscription is { IsDisplaced: true } && !_route!.Connection.IsRetired)
                 {
                     // The client itself has moved the watch off its stream, so reopen it at the same member. If its reader had
-                    // fallen behind, treat that as an interruption: behind a load balancer, the new stream may reach a restored
-                    // cluster.
+                    // fallen behind (group CatchingUp), treat that as an interruption: behind a load balancer, the new stream may
+                    // reach a restored cluster.
                     Close();
                     if (EndsAfterInterruption && Group == WatchSubscription.CatchingUp)
                     {
@@ -293,7 +303,8 @@ internal sealed class WatchReader : IDisposable
         bool isBroken = response.Created && ((EndsAfterInterruption && WasInterrupted) || (Continuity is not null
             && await Continuity.IsReplacedAsync(response.Header, _cancellation).ConfigureAwait(false)));
 
-        // Only a response with a revision shows that the member serves. The client itself makes the reports that have none.
+        // Only a response with a revision, on a stream that requires a leader, shows that the endpoint is healthy. Progress
+        // reports with revision 0 are made up by the client itself (SharedWatchStream.RequestProgress).
         if (response.Header.Revision > 0 && _leaderlessSince is null)
         {
             Endpoint?.Succeeded();
@@ -307,8 +318,8 @@ internal sealed class WatchReader : IDisposable
         (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
         if (!response.Created)
         {
-            // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides that, and
-            // Close uses its result.
+            // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides whether it
+            // does, and Close then advances _next.
             if (Purpose is null || response.WatchId != SharedWatchStream.AllWatches)
             {
                 Advance(response);
@@ -317,7 +328,8 @@ internal sealed class WatchReader : IDisposable
             return response;
         }
 
-        // The watch receives the changes after this revision. Remember it now, because the stream may end before the first event.
+        // Without a start revision (_next is 0), the watch receives the changes after the confirmation's revision. Remember that
+        // now, because the stream may end before the first event.
         _next = _next == 0 ? response.Header.Revision + 1 : _next;
         Continuity?.Record(response);
         bool isFirst = ReportsCreation;
@@ -327,7 +339,7 @@ internal sealed class WatchReader : IDisposable
 
     private void Advance(WatchResponse response)
     {
-        // Ignore an older revision. It can come from a member that is behind, after the watch was resumed.
+        // A response without events never moves _next back: after a resumption, it can come from a member that is behind.
         _next = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision + 1
             : Math.Max(_next, response.Header.Revision + 1);
         Continuity?.Record(response);
@@ -363,7 +375,8 @@ internal sealed class WatchReader : IDisposable
 
     /// <summary>
     /// Handles a refusal because a limit or the member's memory is exhausted, and returns whether to try again. The watch tries
-    /// the other members first. If all refuse, it pauses and retries, unless a user is still waiting for its start.
+    /// the other members first. If all refuse, it pauses and retries, unless it has never started, so that a user is waiting for
+    /// the result. With <c>EndsAfterInterruption</c> (caches and locks), it retries even then.
     /// </summary>
     private async Task<bool> TryOutlastAsync(EtcdException refusal)
     {
@@ -456,7 +469,7 @@ internal sealed class WatchReader : IDisposable
 
     /// <summary>
     /// Closes the stream after a refusal. The next attempt may reach another process, with a restored history, so for a watch
-    /// that has already started this counts as an interruption.
+    /// that has already started this counts as an interruption, unless it has had one before.
     /// </summary>
     private void CloseRefused()
     {

@@ -35,7 +35,8 @@ public class EtcdDistributedSynchronizationHandle : IDistributedSynchronizationH
     }
 
     /// <summary>
-    /// A number that is larger for each new holder. A resource can use it to reject a late write from an earlier holder.
+    /// The creation revision of this handle's key, which is larger for each later contender for the lock. A resource can use it
+    /// to reject a late write from an earlier holder of an exclusive lock.
     /// </summary>
     public virtual long FencingToken => Entry.Revision;
 

@@ -8,8 +8,8 @@ namespace Quorate.DistributedLock;
 /// </summary>
 /// <param name="client">The client to use. Dispose it after all handles.</param>
 /// <param name="ttl">
-/// How long a lock stays held after its process has died or lost its connection; 15 seconds if it is null.
-/// A new leader or a restart of the cluster starts this time again.
+/// How long a lock stays held after its process has died or lost its connection; 15 seconds if it is null. A new Raft leader or a
+/// restart of the cluster starts this time again.
 /// </param>
 /// <param name="prefix">The prefix of all keys that the provider creates.</param>
 public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan? ttl = null, string prefix = "")
@@ -63,7 +63,7 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
 
     /// <summary>
     /// Escapes the slashes in a name. etcd's other clients count every key under "a/" as a contender for the lock "a", so without
-    /// this they would make it wait for the unrelated lock "a/b".
+    /// escaping they would make a contender for "a" wait for the unrelated lock "a/b".
     /// </summary>
     private static string Escape(string name)
     {

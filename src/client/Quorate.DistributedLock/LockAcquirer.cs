@@ -5,11 +5,13 @@ using Quorate.Client;
 namespace Quorate.DistributedLock;
 
 /// <summary>
-/// Acquires a place in the queue of a lock or semaphore, with the rules of DistributedLock for timeouts. A timeout limits the
-/// wait for other holders, and not the calls to the cluster. So a free lock is acquired however short the timeout is, and null
-/// always means that somebody holds the lock.
+/// Acquires a place in the queue of a lock or semaphore, with the timeout rules of the DistributedLock library. A timeout limits
+/// the wait for other holders, and not the calls to the cluster. So a free lock is acquired however short the timeout is, and
+/// null always means that somebody holds the lock.
 /// </summary>
-/// <param name="role">The value of the key, which tells readers from writers. It is empty for an exclusive lock.</param>
+/// <param name="role">
+/// The value of the contender's key, which tells readers from writers. It is empty only for the locks from <c>CreateLock</c>.
+/// </param>
 internal sealed class LockAcquirer(EtcdClient client, TimeSpan ttl, LockQueue queue, EtcdBytes role)
 {
     /// <returns>Null if the timeout expired first.</returns>
@@ -63,8 +65,8 @@ internal sealed class LockAcquirer(EtcdClient client, TimeSpan ttl, LockQueue qu
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.SessionExpired && !role.Memory.IsEmpty)
         {
-            // An exclusive lock, which has no role, keeps the error that etcd's own lock reports. Semaphores and reader-writer
-            // locks have no counterpart in etcd, so they get a clearer message.
+            // A plain lock, whose role is empty, keeps the error that etcd's own lock reports. Semaphores and reader-writer locks
+            // have no counterpart in etcd, so they get a clearer message.
             throw new EtcdException(StatusCode.Unavailable,
                 "the place in the queue was lost: its lease expired because no member could be reached, or was revoked", error);
         }

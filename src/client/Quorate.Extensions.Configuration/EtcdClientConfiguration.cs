@@ -52,7 +52,10 @@ public static class EtcdClientConfiguration
         }
     }
 
-    /// <summary>Reads everything but the endpoints. An empty value keeps the default, unless the setting is a text.</summary>
+    /// <summary>
+    /// Reads all settings of the section except the endpoints. An empty value keeps the default, unless the setting's type is
+    /// string.
+    /// </summary>
     private static EtcdClientSettings Read(IConfigurationSection section)
     {
         var settings = new EtcdClientSettings { ConnectionString = section[nameof(EtcdClientSettings.ConnectionString)] };
@@ -107,8 +110,8 @@ public static class EtcdClientConfiguration
 
     /// <summary>
     /// For a setting that exists both as a list and as a single value, returns whether the list comes from a later provider and
-    /// so takes precedence. If the configuration is only a section, its providers are not accessible. The single value then wins,
-    /// because it usually comes from the environment.
+    /// so takes precedence. If <c>configuration</c> is not an <c>IConfigurationRoot</c>, its providers are not accessible. The
+    /// single value then wins, because it usually comes from the environment.
     /// </summary>
     private static bool IsListLater(IConfiguration configuration, string path)
     {

@@ -6,8 +6,8 @@ using Quorate.Client;
 namespace Quorate.Extensions.Configuration;
 
 /// <summary>
-/// Reads the settings when the program starts, and then watches them. The watch survives outages of any length, and
-/// exceptions of those who subscribe to changes.
+/// Reads the settings when the program starts, and then watches them. The watch survives outages of any length, and exceptions
+/// thrown by the callbacks that subscribe to changes.
 /// </summary>
 internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDisposable
 {
@@ -39,7 +39,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
 
     /// <summary>Blocks until the settings are known, because services that start next may need them.</summary>
     /// <exception cref="EtcdException">
-    /// The cluster does not answer, and the source is neither optional nor has a state file.
+    /// The cluster refuses the read; or it does not answer, the source is not optional, and there is no readable state file.
     /// </exception>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
 
@@ -57,8 +57,8 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
                 await _client.DisposeAsync().ConfigureAwait(false);
             });
 
-            // Do not wait while subscribers are being notified. The caller may be one of them, and the loop waits for it to
-            // return, so waiting for the loop would deadlock.
+            // Do not wait while subscribers are being notified. The caller may be one of them, and the reloading loop
+            // (_following) waits for it to return, so waiting for that loop would deadlock.
             if (!_isNotifying)
             {
                 closed.GetAwaiter().GetResult();
@@ -70,7 +70,8 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     {
         if (_following is not null)
         {
-            // Somebody called IConfigurationRoot.Reload. The watch keeps the settings up to date, so there is nothing to do.
+            // The watch is already running, so this is a later call, from IConfigurationRoot.Reload. The watch keeps the settings
+            // up to date, so there is nothing to do.
             return;
         }
 
@@ -102,7 +103,9 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         }
     }
 
-    /// <param name="cache">Null to read the settings anew.</param>
+    /// <param name="cache">
+    /// The cache that the first load has opened; null to open a new one, which reads the settings again.
+    /// </param>
     private async Task FollowAsync(EtcdCache? cache, CancellationToken closing)
     {
         cache ??= await _client.OpenCacheAsync(KeyRange.Prefix(_prefix), closing).ConfigureAwait(false);

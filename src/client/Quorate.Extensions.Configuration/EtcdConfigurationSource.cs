@@ -10,13 +10,14 @@ public sealed class EtcdConfigurationSource : IConfigurationSource
     public required string Prefix { get; set; }
 
     /// <summary>
-    /// How to reach the cluster; null to read it from the connection string "etcd" or the section "etcd". The program waits for
-    /// the settings for at most <see cref="EtcdClientOptions.CallTimeout"/> when it starts.
+    /// How to reach the cluster; if it is null, <c>AddEtcd</c> reads it from the connection string "etcd" or the section "etcd".
+    /// The program waits for the settings for at most <see cref="EtcdClientOptions.CallTimeout"/> when it starts.
     /// </summary>
     public EtcdClientOptions? Client { get; set; }
 
     /// <summary>
-    /// Whether the program may start while the cluster does not answer. It then gets the settings when the cluster is back.
+    /// Whether the program may start while the cluster does not answer. With <c>ReloadOnChange</c>, it then gets the settings
+    /// when the cluster is back.
     /// </summary>
     public bool Optional { get; set; }
 
@@ -24,8 +25,8 @@ public sealed class EtcdConfigurationSource : IConfigurationSource
     public bool ReloadOnChange { get; set; } = true;
 
     /// <summary>
-    /// A file for the last known settings, or null for none. The program starts with them if the cluster does not answer. Only
-    /// the user who runs the program can read the file, because settings may be secret.
+    /// A file for the last known settings, or null for none. The program starts with them if the cluster does not answer. On
+    /// Unix, only the user who runs the program can read the file, because settings may be secret.
     /// </summary>
     public string? StateFile { get; set; }
 

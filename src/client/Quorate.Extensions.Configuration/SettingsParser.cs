@@ -7,7 +7,9 @@ using Quorate.Client;
 
 namespace Quorate.Extensions.Configuration;
 
-/// <summary>Converts pairs of etcd to settings. A JSON object or array becomes one setting for each value in it.</summary>
+/// <summary>
+/// Converts etcd's key-value pairs to settings. A JSON object or array becomes one setting for each value in it.
+/// </summary>
 internal sealed partial class SettingsParser(ILogger logger)
 {
     private static readonly JsonDocumentOptions s_json = new()
@@ -23,8 +25,8 @@ internal sealed partial class SettingsParser(ILogger logger)
     /// Converts pairs to settings. If two keys stand for the same setting, the later one in the order of keys wins.
     /// </summary>
     /// <param name="prefix">
-    /// The prefix that all keys have. If it does not end with a separator, keys that continue the last name are skipped: "app"
-    /// does not include "apples".
+    /// The prefix that all keys have. If it is not empty and does not end with "/" or ":", keys that continue its last name are
+    /// skipped: "app" does not include "apples".
     /// </param>
     public Dictionary<string, string?> Of(IEnumerable<EtcdPair> pairs, string prefix)
     {

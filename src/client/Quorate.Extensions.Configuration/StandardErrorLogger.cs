@@ -3,7 +3,8 @@ using Microsoft.Extensions.Logging;
 namespace Quorate.Extensions.Configuration;
 
 /// <summary>
-/// Writes warnings and errors to the standard error stream. A program reads its settings before it has any loggers.
+/// Writes warnings and errors to the standard error stream. It is the default for the configuration provider, because a program
+/// reads its settings before it has any loggers.
 /// </summary>
 internal sealed class StandardErrorLogger(string category) : ILogger, ILoggerFactory
 {

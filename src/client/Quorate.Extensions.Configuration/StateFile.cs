@@ -5,7 +5,7 @@ namespace Quorate.Extensions.Configuration;
 /// <summary>Keeps the last known settings in a file, as a JSON object with the names and values.</summary>
 internal static class StateFile
 {
-    /// <summary>Returns null if the file is missing or damaged.</summary>
+    /// <summary>Returns the saved settings; null if the file is missing, unreadable or damaged.</summary>
     public static Dictionary<string, string?>? Read(string path)
     {
         try

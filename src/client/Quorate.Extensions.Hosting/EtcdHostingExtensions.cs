@@ -33,7 +33,9 @@ public static class EtcdHostingExtensions
     /// <summary>
     /// Runs a hosted service on one host at a time. The service is created and started when this host wins the election, and
     /// stopped when the host may have lost the leadership. If the host wins again later, a new instance is created. If the
-    /// service fails, the host logs that, resigns and becomes a candidate again. No error of the cluster stops the host.
+    /// service fails with an <c>EtcdException</c> or a cancellation, the host logs that, resigns and becomes a candidate again,
+    /// so no error of the cluster stops the host. Any other exception during the leadership counts as the failure of a
+    /// <c>BackgroundService</c>, which by default stops the host.
     /// </summary>
     /// <typeparam name="TWorker">
     /// The service. It does not have to be registered. Its scoped services are disposed when the leadership ends. Its constructor

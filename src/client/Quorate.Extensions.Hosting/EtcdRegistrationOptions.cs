@@ -4,7 +4,7 @@ namespace Quorate.Extensions.Hosting;
 public sealed class EtcdRegistrationOptions
 {
     /// <summary>
-    /// How long the registration remains after the host has crashed or lost its connection. A new leader or a restart of the
+    /// How long the registration remains after the host has crashed or lost its connection. A new Raft leader or a restart of the
     /// cluster starts this time again.
     /// </summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(15);
@@ -15,6 +15,8 @@ public sealed class EtcdRegistrationOptions
     /// <summary>How the registration is stored. Clients in Go need <see cref="EtcdRegistrationFormat.Json"/>.</summary>
     public EtcdRegistrationFormat Format { get; set; }
 
-    /// <summary>The key of the client among several registered clients; null for the client without a key.</summary>
+    /// <summary>
+    /// The service key under which the client is registered for dependency injection; null for the client without a key.
+    /// </summary>
     public string? Client { get; set; }
 }

@@ -13,6 +13,8 @@ public sealed class LeaderElectedOptions
     /// <summary>The value that other programs read to find out who leads. The default is the name of the machine.</summary>
     public string Value { get; set; } = Environment.MachineName;
 
-    /// <summary>The key of the client among several registered clients; null for the client without a key.</summary>
+    /// <summary>
+    /// The service key under which the client is registered for dependency injection; null for the client without a key.
+    /// </summary>
     public string? Client { get; set; }
 }

@@ -50,14 +50,18 @@ internal sealed partial class LeaderElectedService<
             }
             catch (WorkerException error) when (error.IsFatal)
             {
-                // As for every BackgroundService, an exception stops the host.
+                // The worker has failed during the leadership, and not with an EtcdException or a cancellation. Leave the retry
+                // loop and rethrow below, which by default stops the host, as for every BackgroundService.
                 fatal = ExceptionDispatchInfo.Capture(error.InnerException!);
             }
         }, stoppingToken).ConfigureAwait(false);
         fatal?.Throw();
     }
 
-    /// <summary>Runs one worker. The host resigns when this method ends, which it always does by throwing.</summary>
+    /// <summary>
+    /// Runs one worker, and holds <c>_leading</c> meanwhile so that <c>StopAsync</c> can wait for it. The host resigns when this
+    /// method ends, which it always does by throwing.
+    /// </summary>
     private async Task LeadAsync(Leadership leadership, CancellationToken term, CancellationToken hostStopping)
     {
         await _leading.WaitAsync(hostStopping).ConfigureAwait(false);
@@ -152,7 +156,8 @@ internal sealed partial class LeaderElectedService<
             work = (worker as BackgroundService)?.ExecuteTask ?? work;
             await (await Task.WhenAny(work, over.Task).ConfigureAwait(false)).ConfigureAwait(false);
 
-            // If the worker finishes, this host stays the leader. Otherwise another host would do the same work again.
+            // If the worker finishes its work, keep the leadership until it ends. After a resignation, another host would do the
+            // same work again.
             await over.Task.ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (term.IsCancellationRequested)
@@ -165,8 +170,8 @@ internal sealed partial class LeaderElectedService<
             stopping.SetResult();
 
             // After a loss of the leadership, this code runs on a dedicated thread, and stays on it so that a busy thread pool
-            // cannot delay the stop. Otherwise it may be on the thread that stops the host, which the worker must not block, so
-            // it yields.
+            // cannot delay the stop. If the leadership was not lost, the code may be on the thread that stops the host, which the
+            // worker must not block, so it yields to the thread pool.
             await Task.CompletedTask.ConfigureAwait(leadership.IsLost ? default : ConfigureAwaitOptions.ForceYielding);
             await worker.StopAsync(overdue).ConfigureAwait(false);
         }

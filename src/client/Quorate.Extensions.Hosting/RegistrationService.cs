@@ -22,7 +22,7 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
     /// Begins the registration. It starts only now because the host's web server must be listening first, and it runs in the
     /// background so that an outage of etcd does not delay the host's start.
     /// </summary>
-    /// <exception cref="UriFormatException">The URL has no host.</exception>
+    /// <exception cref="UriFormatException">The service's URL is not a valid absolute URL.</exception>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         string address = url();
@@ -54,8 +54,8 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
     public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 
     /// <summary>
-    /// Returns the JSON that the resolver in etcd's Go client expects (spec 03). The extra field "Url", which Go ignores, keeps
-    /// the scheme and the path for Quorate's own service discovery.
+    /// Returns the JSON that the resolver in etcd's Go client expects (spec 03 §7.1). The extra field "Url", which Go ignores,
+    /// keeps the scheme and the path for Quorate's own service discovery.
     /// </summary>
     private static string ToJson(Uri url)
     {

@@ -4,8 +4,9 @@ using Quorate.Client;
 namespace Quorate.Extensions.Hosting;
 
 /// <summary>
-/// The time that a stopping host waits for the revocation of a lease: one call timeout, but only a moment after a revocation that
-/// timed out. A host stops its services one after another, so in an outage their timeouts would otherwise add up.
+/// Limits how long a stopping host waits for the revocation of a lease: one call timeout, but only 250 ms if the previous
+/// revocation through the same client timed out. A host stops its services one after another, so in an outage their full timeouts
+/// would add up.
 /// </summary>
 internal sealed class ShutdownBudget
 {

@@ -4,7 +4,10 @@ using Quorate.Client;
 
 namespace Quorate.Extensions.ServiceDiscovery;
 
-/// <summary>Creates the resolvers of gRPC channels. They end with the factory, because channels are rarely disposed.</summary>
+/// <summary>
+/// Creates the resolvers of gRPC channels. Disposing of the factory stops the resolvers' watches, because channels are rarely
+/// disposed.
+/// </summary>
 internal sealed class EtcdResolverFactory(EtcdClient client, string prefix, ILogger logger) : ResolverFactory, IDisposable
 {
     private readonly CancellationTokenSource _closing = new();
@@ -14,7 +17,8 @@ internal sealed class EtcdResolverFactory(EtcdClient client, string prefix, ILog
     /// <exception cref="ArgumentException">The address names no service.</exception>
     public override Resolver Create(ResolverOptions options)
     {
-        // Remove only the first slash, which belongs to the URL. A second one is part of the key.
+        // Remove only the first slash, which belongs to the URL. A second leading slash is part of the service's name, and so of
+        // the key in etcd.
         string path = Uri.UnescapeDataString(options.Address.AbsolutePath).TrimEnd('/');
         return path is ['/', .. string service]
             ? new EtcdResolver(client, $"{prefix}{service}/", options, logger, _closing.Token)

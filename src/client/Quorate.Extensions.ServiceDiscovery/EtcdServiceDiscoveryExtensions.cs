@@ -10,8 +10,9 @@ namespace Microsoft.Extensions.DependencyInjection;
 public static class EtcdServiceDiscoveryExtensions
 {
     /// <summary>
-    /// Lets service discovery find the hosts at <c>services/NAME/ANYTHING</c>, as URLs or in Go's JSON. It uses the registered
-    /// <see cref="EtcdClient"/>. For names without such keys, service discovery asks its other providers.
+    /// Lets service discovery find the hosts at <c>services/NAME/ANYTHING</c>, whose values are URLs or the JSON of the resolver
+    /// in etcd's Go client. It uses the registered <see cref="EtcdClient"/>. For names without such keys, service discovery asks
+    /// its other providers.
     /// </summary>
     /// <param name="prefix">The prefix of the keys of all services.</param>
     public static IServiceCollection AddEtcdServiceEndpointProvider(this IServiceCollection services,

@@ -18,7 +18,8 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
         : IServiceEndpointProvider
     {
         /// <summary>
-        /// The hosts of a named endpoint such as "_dashboard.catalog" have their keys under "catalog/dashboard/".
+        /// The name to look up in the directory. The hosts of a named endpoint such as "_dashboard.catalog" have their keys under
+        /// "catalog/dashboard/".
         /// </summary>
         private readonly string _name = query.EndpointName is { Length: > 0 } endpoint ? $"{query.ServiceName}/{endpoint}"
             : query.ServiceName;
@@ -43,8 +44,9 @@ internal sealed class EtcdServiceEndpointProviderFactory(ServiceDirectory direct
         public ValueTask DisposeAsync() => default;
 
         /// <summary>
-        /// "https+http" means the hosts with https, and those with http only if there are none. An address that was registered
-        /// without a scheme is used with the chosen one.
+        /// Selects the hosts for the first allowed scheme of the query that any host has registered: "https+http" means the hosts
+        /// with https, and those with http only if there are none. An address that was registered without a scheme is included,
+        /// with the chosen scheme if there is one.
         /// </summary>
         private IEnumerable<ServiceAddress> WithPreferredScheme(IReadOnlyList<ServiceAddress> hosts)
         {

@@ -3,7 +3,10 @@ using Quorate.Client;
 
 namespace Quorate.Extensions.ServiceDiscovery;
 
-/// <summary>Follows the addresses under a prefix. A value without an address is skipped, and its key is logged once.</summary>
+/// <summary>
+/// Follows the addresses under a prefix. A value without an address is skipped, and its key is logged when the key appears with
+/// such a value or loses its address.
+/// </summary>
 internal sealed partial class RegistrationWatch(EtcdClient client, string prefix, ILogger logger)
 {
     private readonly ILogger _logger = logger;

@@ -16,7 +16,9 @@ internal sealed record ServiceAddress
 
     private ServiceAddress(Uri url) => _url = url;
 
-    /// <summary>Reads a URL, or the JSON of Go's name service (spec 03). Returns null for any other value.</summary>
+    /// <summary>
+    /// Reads a URL, or the JSON of the resolver in etcd's Go client (spec 03 §7.1). Returns null for any other value.
+    /// </summary>
     public static ServiceAddress? Parse(string value)
     {
         value = value.TrimStart('\uFEFF').Trim();

@@ -19,8 +19,8 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
     private Task? _following;
 
     /// <summary>
-    /// Returns the hosts of a service, and a token that is cancelled when they change. The list is empty if the cluster has not
-    /// answered yet.
+    /// Returns the hosts of a service, and a token that is cancelled when they change. It waits for the first attempt to read the
+    /// registrations. If no attempt has succeeded yet, the list is empty.
     /// </summary>
     public async Task<(IReadOnlyList<ServiceAddress> Hosts, CancellationToken Changed)> FindAsync(string name,
         CancellationToken cancellation)
@@ -85,7 +85,7 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
         changed.ForEach(change => _loop.Try("a subscriber to changes", change.Cancel));
     }
 
-    /// <summary>Groups the addresses by the part of their keys before the last slash.</summary>
+    /// <summary>Groups the addresses by the name of their service, which is the part of the key before the last slash.</summary>
     private static ILookup<string, ServiceAddress> ByName(List<(string Key, ServiceAddress Address)> hosts) =>
         hosts.Where(host => host.Key.LastIndexOf('/') > 0)
             .ToLookup(host => host.Key[..host.Key.LastIndexOf('/')], host => host.Address, StringComparer.OrdinalIgnoreCase);

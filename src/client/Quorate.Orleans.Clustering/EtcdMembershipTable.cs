@@ -6,7 +6,8 @@ using Quorate.Client;
 namespace Quorate.Orleans.Clustering;
 
 /// <summary>
-/// Stores the membership of silos. Each change is one transaction that updates a row and the version of the table.
+/// Stores the membership of silos. Each insertion or update of a row is one transaction that also writes the version of the
+/// table.
 /// </summary>
 internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOptions> cluster, string prefix) : IMembershipTable
 {
@@ -54,7 +55,7 @@ internal sealed class EtcdMembershipTable(EtcdClient client, IOptions<ClusterOpt
 
     /// <summary>
     /// Writes a silo's row and the table's new version in one transaction. Returns false, and writes nothing, if the row or the
-    /// version has changed since the caller read its etag.
+    /// version has changed since the caller read their etags.
     /// </summary>
     public async Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion,
         CancellationToken cancellationToken = default)

@@ -24,7 +24,9 @@ public static class EtcdOrleansExtensions
     public static ISiloBuilder UseEtcdReminders(this ISiloBuilder builder, string prefix = DefaultPrefix) =>
         builder.AddReminders().ConfigureServices(services => services.Add<IReminderTable, EtcdReminderTable>(prefix));
 
-    /// <param name="clientKey">The key of the client among several registered clients; null for the client without a key.</param>
+    /// <param name="clientKey">
+    /// The service key under which the client is registered for dependency injection; null for the client without a key.
+    /// </param>
     internal static void Add<TService, TStore>(this IServiceCollection services, string prefix, object? clientKey = null)
         where TService : class
         where TStore : TService =>

@@ -16,7 +16,10 @@ internal static class EtcdProviderBuilder
 {
     private static readonly string[] s_settings = ["ProviderType", "Prefix", "ServiceKey", "ConnectionName", "ConnectionString"];
 
-    /// <summary>Finds the prefix and the client of a section. It registers a client if the section has an address.</summary>
+    /// <summary>
+    /// Returns the key prefix that a configuration section sets, and the service key of its client; null for the client without a
+    /// key. If the section has no "ServiceKey" but a "ConnectionString" or "ConnectionName", this registers a client for it.
+    /// </summary>
     /// <exception cref="InvalidOperationException">The section has an unknown setting.</exception>
     private static (string Prefix, object? ClientKey) Read(IServiceCollection services, IConfigurationSection section)
     {

@@ -18,7 +18,7 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
 
     /// <summary>
     /// Reads the reminders whose hashes are above <paramref name="begin"/> and at most <paramref name="end"/>. If begin is not
-    /// below end, the range continues after the highest hash at 0.
+    /// below end, the range wraps around from the highest hash to 0.
     /// </summary>
     public async Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
@@ -90,7 +90,10 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
         return Parse(pairs);
     }
 
-    /// <summary>Returns a key that is after all keys of a hash and before those of the next one.</summary>
+    /// <summary>
+    /// Returns a key that is after all keys of a hash and before those of the next hash. Keys have "/" after the hash, and "0" is
+    /// the next character in ASCII.
+    /// </summary>
     private string After(uint hash) => $"{_all}{hash:x8}0";
 
     private string GrainKey(GrainId grain) => $"{_all}{grain.GetUniformHashCode():x8}/{Uri.EscapeDataString(grain.ToString())}/";

@@ -111,15 +111,15 @@ public sealed class EtcdTestCluster : IAsyncDisposable
 
     /// <summary>
     /// Starts a stopped member at the same URL. If a majority of the members is then started, they all accept requests when the
-    /// method returns. Otherwise it returns at once, and the member waits for the others.
+    /// method returns. Without a majority, it returns as soon as the member has its port, and the member waits for the others.
     /// </summary>
     /// <param name="member">The index of the member, from 0.</param>
     public Task StartAsync(int member) => StartAsync([member]);
 
     /// <summary>
     /// Advances the time for leases, without waiting. The sessions of clients from this cluster are renewed as often as they
-    /// would be in that time. Leases that nobody renews have expired when the method returns. While a majority is stopped,
-    /// sessions are lost and no lease expires, as in a real outage.
+    /// would be in that time. Leases that nobody renews have expired when the method returns. While no majority of the members is
+    /// running, sessions are lost and no lease expires, as in a real outage.
     /// </summary>
     public async Task AdvanceAsync(TimeSpan time)
     {
@@ -130,7 +130,8 @@ public sealed class EtcdTestCluster : IAsyncDisposable
             return;
         }
 
-        // A new leader gives every lease its full time, so the time must not pass during an election.
+        // Wait for a leader, whose lease manager is the primary one. A new leader gives every lease its full time to live again,
+        // so time that passed during an election would not count.
         await WaitAsync(() => _members.Any(member => member.Server?.Member.Leases.IsPrimary == true), s_callTimeout)
             .ConfigureAwait(false);
         while (time > TimeSpan.Zero)

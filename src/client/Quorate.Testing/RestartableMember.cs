@@ -9,13 +9,16 @@ internal sealed class RestartableMember(EtcdServerOptions options)
     private volatile Run? _run;
     private Task _stopped = Task.CompletedTask;
 
-    /// <summary>Completes when the member serves clients, which needs a majority. Null while it is stopped.</summary>
+    /// <summary>
+    /// Completes when the member serves clients, which needs a majority. Null while the member is stopped, and after its start
+    /// has failed.
+    /// </summary>
     public Task<EtcdServer>? Serving => _run?.Serving is { IsFaulted: false } serving ? serving : null;
 
     /// <summary>The member if it serves clients; otherwise null.</summary>
     public EtcdServer? Server => Serving is { IsCompletedSuccessfully: true } serving ? serving.Result : null;
 
-    /// <summary>Starts the member if it is stopped.</summary>
+    /// <summary>Starts the member if it is stopped, or if its last start has failed.</summary>
     /// <returns>A task with the client URL, which completes when the member has its ports, and the task of its start.</returns>
     public (Task<string> Url, Task Serving) Start()
     {

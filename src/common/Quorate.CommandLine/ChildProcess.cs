@@ -6,8 +6,8 @@ using Quorate.Diagnostics.Supervision;
 namespace Quorate.CommandLine;
 
 /// <summary>
-/// Runs a command as a shell does. Unlike .NET's Process, it distinguishes the exit code 137 from an end by SIGKILL, and it
-/// passes arguments and environment byte by byte, even if they are not valid UTF-8.
+/// Runs a command as a shell does. On Unix, unlike .NET's Process, it distinguishes the exit code 137 from an end by SIGKILL, and
+/// it passes arguments and environment byte by byte, even if they are not valid UTF-8.
 /// </summary>
 public static partial class ChildProcess
 {
@@ -32,7 +32,7 @@ public static partial class ChildProcess
     /// <summary>Runs a command until it ends. The command writes to this process's standard output and error.</summary>
     /// <param name="words">The program, which is searched in PATH, and its arguments.</param>
     /// <param name="environment">Environment variables in addition to those of this process.</param>
-    /// <param name="hasInput">Whether the command reads this process's standard input. Otherwise its input is empty.</param>
+    /// <param name="hasInput">Whether the command reads this process's standard input. If false, its input is empty.</param>
     /// <returns>
     /// The exit code, and null or an error message in the wording of Go's tools: "exit status 3", "signal: killed" (code 255), or
     /// the reason why the command could not be started (code 1).
@@ -42,7 +42,10 @@ public static partial class ChildProcess
 
     /// <summary>Runs a command that can be stopped.</summary>
     /// <param name="grace">The time between SIGTERM and SIGKILL. Windows ends the processes at once.</param>
-    /// <param name="stop">Ends the command and its descendants. The thread that cancels it waits for that.</param>
+    /// <param name="stop">
+    /// Ends the command, and on Linux and Windows its descendants too. On Unix, the thread that cancels the token waits until
+    /// they have ended or were sent SIGKILL.
+    /// </param>
     internal static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
         bool hasInput, TimeSpan grace, CancellationToken stop)
     {
@@ -72,7 +75,7 @@ public static partial class ChildProcess
         }
 
         // Disposing of the registration waits for a callback that is running. After a stop, this method therefore returns only
-        // when the descendants have ended too.
+        // when the descendants have ended too, or were sent SIGKILL.
         using CancellationTokenRegistration stopping = stop.Register(() => ProcessTreeKiller.End(process, grace));
         int status;
         while (WaitPid(process, out status, 0) < 0)
@@ -95,6 +98,7 @@ public static partial class ChildProcess
 
     /// <summary>
     /// Replaces this process with a program, which keeps its id, environment and standard streams. Returns only if that fails.
+    /// Windows cannot do that, so there the program runs as a child, and this process exits with its code.
     /// </summary>
     /// <param name="words">The program, which is searched in PATH, and its arguments.</param>
     /// <returns>Why the program could not be started; null if it does not exist.</returns>
@@ -120,7 +124,8 @@ public static partial class ChildProcess
         _ = InitializeAttributes(attributes);
         _ = InitializeFiles(files);
 
-        // Children inherit ignored signals, such as SIGPIPE from .NET and SIGQUIT from a script. Commands rely on the defaults.
+        // Children inherit ignored signals, such as SIGPIPE from .NET and SIGQUIT from a script. Commands rely on the default
+        // actions, so restore those in the child, and start it with no signal blocked.
         _ = EmptySet(signals);
         _ = SetSignalMask(attributes, signals);
         _ = AddToSet(signals, Quit);

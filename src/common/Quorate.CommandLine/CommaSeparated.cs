@@ -7,7 +7,9 @@ public static class CommaSeparated
 {
     /// <summary>Splits the text at the commas outside double quotes, and returns the values.</summary>
     /// <param name="fault">The error message in the wording of Go's tools; null if the list is valid.</param>
-    /// <remarks>The parameter keeps the name under which it was released, because callers may use it.</remarks>
+    /// <remarks>
+    /// The parameter <c>fault</c> keeps the name under which it was released, because callers may pass it by name.
+    /// </remarks>
     public static IReadOnlyList<string> Parse(string text, out string? fault)
     {
         fault = null;

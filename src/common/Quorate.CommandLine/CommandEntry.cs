@@ -10,8 +10,8 @@ public abstract record CommandEntry(string Path, string Usage, string Descriptio
     public string[] Words { get; } = Path.Split(' ');
 
     /// <summary>
-    /// Whether this command gives way if an abbreviation also fits another command. Commands that only Quorate has set this, so
-    /// that abbreviations keep the meaning that they have in etcd's tools.
+    /// Whether this command gives way if an abbreviation also fits another command. It is set for some of the commands that
+    /// Quorate has added, so that abbreviations keep the meaning that they have in etcd's tools.
     /// </summary>
     internal bool YieldsAbbreviations { get; init; }
 }

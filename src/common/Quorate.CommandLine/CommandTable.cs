@@ -31,7 +31,8 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
     }
 
     /// <summary>
-    /// Returns the flags that all commands of a group have, such as --cluster of "endpoint". They may precede the command's word.
+    /// Returns the flags that all commands of a group have, such as --cluster of "endpoint". These flags may precede the last
+    /// word of the command.
     /// </summary>
     internal FlagSet FlagsOfGroup(IReadOnlyList<string> group)
     {
@@ -46,7 +47,10 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
     }
 
     /// <summary>Finds the command that the words name. Words may be abbreviated, and flags may be anywhere among them.</summary>
-    /// <returns>The command, or null and the group of commands that the words name; and the remaining arguments.</returns>
+    /// <returns>
+    /// The command, or null if the words name only a group of commands; the words that were found, unabbreviated; and the
+    /// remaining arguments.
+    /// </returns>
     /// <exception cref="CommandException">A word names no command.</exception>
     public (T? Command, IReadOnlyList<string> Group, IReadOnlyList<string> Others) Find(IReadOnlyList<string> arguments)
     {
@@ -80,7 +84,10 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
         return matching.Length == 1 ? matching[0] : null;
     }
 
-    /// <summary>Returns the position of the first argument that is neither a flag nor its value; -1 if there is none.</summary>
+    /// <summary>
+    /// Returns the position of the first argument that is neither a flag nor a flag's value; -1 if there is none before the end
+    /// or a "--".
+    /// </summary>
     private static int PlaceOfWord(FlagSet known, List<string> arguments)
     {
         for (int index = 0; index < arguments.Count && arguments[index] != "--"; index++)

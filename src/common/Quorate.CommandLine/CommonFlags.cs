@@ -19,12 +19,12 @@ internal static class CommonFlags
     /// <inheritdoc cref="SimpleOrJson"/>
     public static readonly Flag<string> SimpleTableOrJson = OnlyFormats("simple", "table", "json");
 
-    /// <summary>The start of the period to show; null if the period is open at that side.</summary>
+    /// <summary>The start of the period to show; null, for no limit, if --since is not given or is an age of 0.</summary>
     public static readonly Flag<PastTime?> Since = Past("since",
         "Show only what happened since this time: an age such as 10m or -10m, or a time such as 2026-12-23T10:00Z")
         .Select(since => since?.Age == TimeSpan.Zero ? null : since);
 
-    /// <summary>The end of the period to show; null if the period is open at that side.</summary>
+    /// <summary>The end of the period to show; null, for no limit, if --until is not given.</summary>
     public static readonly Flag<PastTime?> Until = Past("until", "Show only what happened up to this time, given as for --since");
 
     public static Flag<string> AnyFormat(params string[] formats) =>

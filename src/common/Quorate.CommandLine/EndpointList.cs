@@ -14,7 +14,7 @@ public static partial class EndpointList
     private static readonly (string Begin, string End)[] s_placeholders =
         [("${", "}"), ("$(", ")"), ("{{", "}}"), ("<", ">"), ("%", "%"), ("$", "")];
 
-    /// <summary>Returns the endpoints in a text, each in the form in which it was typed if that is unambiguous.</summary>
+    /// <summary>Returns the endpoints in a text, each as it was typed, but completed so that it is unambiguous.</summary>
     /// <exception cref="CommandException">An endpoint is invalid. The message names it and the reason.</exception>
     public static IReadOnlyList<string> Parse(string text)
     {

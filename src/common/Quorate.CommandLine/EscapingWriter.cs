@@ -4,7 +4,7 @@ using Quorate.Diagnostics.Text;
 namespace Quorate.CommandLine;
 
 /// <summary>
-/// Applies <see cref="InvisibleCharEscaper"/> to all that is written. Disposing of it leaves the other writer open.
+/// Applies <see cref="InvisibleCharEscaper"/> to all that is written. Disposing of it leaves the wrapped writer open.
 /// </summary>
 internal sealed class EscapingWriter : TextWriter
 {

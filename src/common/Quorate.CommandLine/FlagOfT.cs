@@ -22,7 +22,9 @@ internal sealed class Flag<T>(FlagSet.Flag definition, Func<FlagSet, T> read)
     /// <summary>Gives shells values to complete. Other values stay valid.</summary>
     public Flag<T> Suggest(params IReadOnlyList<string> values) => new(definition with { Suggestions = values }, read);
 
-    /// <summary>Refuses given values that fail a test.</summary>
+    /// <summary>
+    /// Returns a flag that refuses a value that the user has set if it fails a test. The default is not tested.
+    /// </summary>
     /// <param name="requirement">Follows the flag's name in the error, such as "must not be empty".</param>
     public Flag<T> Where(Func<T, bool> isValid, string requirement) => Checked(flags =>
         read(flags) is var value && (!flags.IsSet(Name) || isValid(value)) ? value

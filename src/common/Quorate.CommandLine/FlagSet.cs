@@ -61,7 +61,9 @@ public sealed class FlagSet
     /// <summary>Whether a flag was among the arguments, and not set from the environment.</summary>
     internal bool IsOnCommandLine(Flag flag) => _parsed.Contains(flag.Name);
 
-    /// <summary>Returns those of some flags that are set, as arguments for another command line.</summary>
+    /// <summary>
+    /// Returns each of the given flags that is set as "--name=value", to be used as arguments for another command line.
+    /// </summary>
     internal IEnumerable<string> ToArguments(params IEnumerable<Flag> flags) =>
         flags.Where(IsSet).Select(flag => $"--{flag.Name}={Text(flag.Name)}");
 
@@ -88,7 +90,9 @@ public sealed class FlagSet
 
     public long Integer(string name) => TryInteger(ToPlain(_flags[name], Text(name)), out long value) ? value : 0;
 
-    /// <summary>Returns a time to wait. It is cut to 24 days, because some timers of .NET refuse more.</summary>
+    /// <summary>
+    /// Returns the value of a flag as a time to wait. It is limited to 24 days, because some timers of .NET refuse more.
+    /// </summary>
     public TimeSpan Duration(string name) => Durations.TryParse(Text(name), out TimeSpan value)
         ? TimeSpan.FromTicks(Math.Min(value.Ticks, 24 * TimeSpan.TicksPerDay)) : default;
 

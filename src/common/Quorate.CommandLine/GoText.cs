@@ -63,8 +63,10 @@ public static class GoText
 
     public static string Quote(string text) => Quote(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Returns a key or a name for a column: as it is if it is one printable word, and quoted otherwise.</summary>
-    /// <param name="maxBytes">The rest of a longer one is replaced by three dots.</param>
+    /// <summary>
+    /// Formats a key or a name for a table: as it is if it is not empty, has no space and needs no escape, and quoted otherwise.
+    /// </summary>
+    /// <param name="maxBytes">A longer value is cut to this many bytes, quoted, and followed by three dots.</param>
     internal static string Plain(ReadOnlySpan<byte> bytes, int maxBytes = 200)
     {
         string quoted = Quote(bytes[..Math.Min(bytes.Length, maxBytes)]);
@@ -120,7 +122,9 @@ public static class GoText
         return [.. bytes];
     }
 
-    /// <summary>Formats a lease id with 16 hexadecimal digits, like Go's %016x.</summary>
+    /// <summary>
+    /// Formats a lease id in hexadecimal like Go's %016x: padded with zeros to 16 characters, including a minus sign.
+    /// </summary>
     public static string LeaseId(long id) => id < 0 ? "-" + (-(Int128)id).ToString("x15", CultureInfo.InvariantCulture)
         : id.ToString("x16", CultureInfo.InvariantCulture);
 
@@ -130,7 +134,9 @@ public static class GoText
     /// <summary>Formats a size with decimal units, for example 25 kB (spec 07 §6.3).</summary>
     public static string Size(long bytes) => ByteSize.Format(bytes);
 
-    /// <summary>Parses a lease id, a signed hexadecimal number. <paramref name="fault"/> is Go's error message.</summary>
+    /// <summary>
+    /// Parses a lease id, a signed hexadecimal number. On failure, <paramref name="fault"/> is Go's error message.
+    /// </summary>
     public static bool TryHexInt64(string text, out long value, out string fault)
     {
         bool isNegative = text.StartsWith('-');
@@ -157,7 +163,9 @@ public static class GoText
         return true;
     }
 
-    /// <summary>Parses a member id, an unsigned hexadecimal number. <paramref name="fault"/> is Go's error message.</summary>
+    /// <summary>
+    /// Parses a member id, an unsigned hexadecimal number. On failure, <paramref name="fault"/> is Go's error message.
+    /// </summary>
     public static bool TryHexUInt64(string text, out ulong value, out string fault)
     {
         value = 0;
@@ -173,7 +181,7 @@ public static class GoText
             || ulong.TryParse(digits, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out value));
     }
 
-    /// <summary>Parses a decimal number. <paramref name="fault"/> is Go's error message.</summary>
+    /// <summary>Parses a decimal integer. On failure, <paramref name="fault"/> is Go's error message.</summary>
     public static bool TryInt64(string text, out long value, out string fault)
     {
         if (long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out value))

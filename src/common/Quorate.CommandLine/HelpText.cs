@@ -9,7 +9,7 @@ public static class HelpText
     private static readonly Flag<bool> s_markdown = Flag.Boolean("markdown",
         "Print the manual of all commands as a Markdown page");
 
-    /// <summary>The flags of the command "help".</summary>
+    /// <summary>Adds the flags of the command "help".</summary>
     public static void Flags(FlagSet flags) =>
         flags.Add(s_markdown);
 
@@ -39,7 +39,10 @@ public static class HelpText
         where T : CommandEntry =>
         command is null ? Of(table, group) : Of(table, command);
 
-    /// <summary>Returns the help for a command. Global flags are left out, because "options" lists them.</summary>
+    /// <summary>
+    /// Returns the help for a command. It lists the global flags, apart from --help, only if the program has no command "options"
+    /// that shows them.
+    /// </summary>
     public static string Of<T>(CommandTable<T> table, T command)
         where T : CommandEntry
     {
@@ -141,7 +144,10 @@ public static class HelpText
         return $"| {shortName}`--{flag.Name}` | {value} | {EscapeMarkdown(flag.Description)} |\n";
     }
 
-    /// <summary>Unescaped, a bar ends a table cell, and a placeholder in angle brackets disappears as an HTML tag.</summary>
+    /// <summary>
+    /// Escapes bars and opening angle brackets. In Markdown, a bar would end a table cell, and a placeholder in angle brackets
+    /// would disappear as an HTML tag.
+    /// </summary>
     private static string EscapeMarkdown(string text) =>
         text.Replace("|", "\\|", StringComparison.Ordinal).Replace("<", "\\<", StringComparison.Ordinal);
 

@@ -32,8 +32,8 @@ internal static partial class ProcessTreeKiller
     }
 
     /// <summary>
-    /// Drops the processes that have ended, whose ids may be reused, and adds the descendants of the others. Parents come first,
-    /// so that a script cannot start its next step when the current one is ended.
+    /// Drops the processes that have ended, whose ids may be reused, and adds the descendants of the others. Parents come first
+    /// in the list and so get their signal first, so that a script cannot start its next step when the current one is ended.
     /// </summary>
     private static List<int> FindRunning(List<int> known)
     {

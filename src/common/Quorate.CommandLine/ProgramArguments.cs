@@ -5,7 +5,8 @@ public static class ProgramArguments
 {
     /// <summary>
     /// Returns the arguments in the form of <see cref="GoText.FromBytes"/>. This is necessary because keys and values may have
-    /// any bytes, but .NET replaces bytes that are not valid UTF-8.
+    /// any bytes, but .NET replaces bytes that are not valid UTF-8 with U+FFFD. The original bytes come from /proc; without it,
+    /// the arguments are returned unchanged.
     /// </summary>
     public static string[] Exact(string[] arguments)
     {
@@ -25,7 +26,8 @@ public static class ProgramArguments
             start += length + 1;
         }
 
-        // If the program was started through "dotnet", that command precedes the arguments.
+        // If the program was started through "dotnet", that word precedes the program's path, so count the arguments from the
+        // end.
         return [.. all.TakeLast(arguments.Length)];
     }
 }

@@ -8,7 +8,7 @@ namespace Quorate.CommandLine;
 /// <summary>Prepares the process as each system needs it, and runs a program in it.</summary>
 internal static class ProgramHost
 {
-    /// <summary>Returns the exit code. This must be the first call of a program.</summary>
+    /// <summary>Runs the program and returns its exit code. This must be the first call of a program.</summary>
     /// <param name="mayBeService">Whether Windows may have started the program as a service.</param>
     public static int Run(Func<int> program, bool mayBeService)
     {
@@ -33,7 +33,7 @@ internal static class ProgramHost
 
     /// <summary>
     /// Runs the program, and turns an unhandled I/O error, such as output to a full disk, into a message and exit code 1. Other
-    /// exceptions go to the process guard, if there is one, which logs them and exits.
+    /// exceptions go to the current <c>ProcessGuard</c>, if there is one, which logs them and exits.
     /// </summary>
     private static int RunAndReport(Func<int> program)
     {

@@ -12,7 +12,8 @@ internal static class ShellCommand
             return word;
         }
 
-        // Control characters and bytes that are not UTF-8 must not reach the terminal.
+        // Control characters and bytes that are not UTF-8 must not reach the terminal, so a word with them is written as $'...'
+        // with escapes. They show as backslashes in Go's quoting, once the word's own backslashes and double quotes are left out.
         byte[] bytes = GoText.ToBytes(word);
         return GoText.Quote([.. bytes.Where(each => each is not ((byte)'\\' or (byte)'"'))]).Contains('\\')
             ? $"$'{string.Concat(bytes.Select(Escape))}'"

@@ -68,7 +68,7 @@ public sealed unsafe partial class StandardOutput : Stream
             }
             else if (error == TryAgain)
             {
-                // Another process that shares the terminal has made it non-blocking. Try again.
+                // Another process that shares the terminal or pipe has made it non-blocking, and it is full. Wait and try again.
                 Thread.Sleep(1);
             }
             else if (error != Interrupted)
@@ -107,7 +107,7 @@ public sealed unsafe partial class StandardOutput : Stream
             Environment.Exit(ExitCodes.Error);
         }
 
-        // A service has no standard output.
+        // A Windows service has no standard output, so its handle is invalid. Discard the bytes as if they had been written.
         return error == NoHandle ? buffer.Length
             : throw new IOException($"write /dev/stdout: {Marshal.GetPInvokeErrorMessage(error)}");
     }

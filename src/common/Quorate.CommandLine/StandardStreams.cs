@@ -4,8 +4,8 @@ namespace Quorate.CommandLine;
 
 /// <summary>
 /// Ensures that standard input, output and error are open. A program can be started without them, for example by a daemon or by
-/// "etcdctl put k &lt;&amp;-". The next opened files then get their numbers. A read from standard input could wait forever, and
-/// log messages could be written into a database.
+/// "etcdctl put k &lt;&amp;-". The next files that it opens then get the descriptors 0, 1 or 2. A read from standard input could
+/// wait forever, and log messages could be written into a database.
 /// </summary>
 public static unsafe partial class StandardStreams
 {
@@ -15,8 +15,9 @@ public static unsafe partial class StandardStreams
     private const int ReadAndWrite = 2;
 
     /// <summary>
-    /// Opens /dev/null in place of missing streams and restarts the program. The restart is necessary because .NET may already
-    /// use the number of a missing stream for a file of its own. This must be the first call of a program.
+    /// On Linux, opens /dev/null in place of missing streams and restarts the program. The restart is necessary because .NET may
+    /// already use the number of a missing stream for a file of its own. Call this before the program does anything that must not
+    /// happen twice.
     /// </summary>
     public static void EnsureOpen()
     {

@@ -9,8 +9,9 @@ public static class SystemLibraries
     private static readonly string[] s_openSsl = ["libssl.so.3", "libssl.so.1.1"];
 
     /// <summary>
-    /// Checks for OpenSSL. Without it, .NET ends the process with a stack trace as soon as it computes a hash. This prints one
-    /// line to standard error instead, which names the missing package.
+    /// Checks for OpenSSL on Linux, unless the user has chosen a version of it in the environment. Without OpenSSL, .NET ends the
+    /// process with a stack trace as soon as it computes a hash. This prints one line to standard error instead, which names the
+    /// missing package.
     /// </summary>
     /// <returns>False if the library is missing, so that the program cannot run.</returns>
     public static bool AreFound()

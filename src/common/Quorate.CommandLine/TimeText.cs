@@ -45,7 +45,7 @@ internal static class TimeText
         string? zone = clock < 0 ? null : TakeZoneName(words, clock);
         if (clock >= 0 && clock < words.Count - 1 && words[^1] is { Length: 4 } year && year.All(char.IsAsciiDigit))
         {
-            // date(1) prints the year last.
+            // date(1) prints the year last. Move it in front of the time of day, next to the rest of the date.
             words.RemoveAt(words.Count - 1);
             words.Insert(clock, year);
         }

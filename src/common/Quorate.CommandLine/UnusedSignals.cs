@@ -23,7 +23,10 @@ public static partial class UnusedSignals
     /// <summary>The signals that <see cref="IgnoreAll"/> has changed. Child processes must get the default back.</summary>
     internal static List<int> Ignored { get; } = [];
 
-    /// <summary>Ignores all other signals, except those that .NET handles. Call this at the start of a program.</summary>
+    /// <summary>
+    /// On Linux, ignores the signals that have no use in the program, such as SIGUSR1, unless .NET handles them. Call this at the
+    /// start of a program.
+    /// </summary>
     public static void IgnoreAll()
     {
         if (!OperatingSystem.IsLinux() || !File.Exists("/proc/self/status"))
@@ -31,7 +34,7 @@ public static partial class UnusedSignals
             return;
         }
 
-        // .NET has installed its own handlers, which must stay.
+        // .NET has installed its own handlers, which must stay. The line SigCgt has a bit for each signal that has a handler.
         const string Caught = "SigCgt:";
         string? line = File.ReadLines("/proc/self/status").FirstOrDefault(each =>
             each.StartsWith(Caught, StringComparison.Ordinal));

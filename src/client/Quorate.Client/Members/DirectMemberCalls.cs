@@ -14,8 +14,9 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     private readonly Dictionary<(string Url, IPAddress? Address), ClusterConnection> _connections = [];
 
     /// <summary>
-    /// Whether to log in at a URL that refuses the client's token. A member that has started from a snapshot does not know
-    /// earlier tokens, and the client's own endpoints may no longer be there to issue a new one.
+    /// Whether to log in at a URL that refuses the client's token. A member that has started from a snapshot does not know the
+    /// tokens issued before that, and the members at the client's own endpoints may have been removed, so they cannot issue a new
+    /// one.
     /// </summary>
     public bool LogsIn { get; init; }
 
@@ -25,7 +26,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// <inheritdoc cref="Timeout"/>
     public static TimeSpan TimeoutOf(ClusterConnection client) => client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
 
-    /// <summary>Makes a call once. It is not repeated after it may have arrived.</summary>
+    /// <summary>Makes a unary call. A failed call is not repeated if the member may have executed it.</summary>
     /// <param name="url">Null for any of the client's own endpoints.</param>
     /// <param name="address">Which IP address to call if the URL's host name has several; null for any.</param>
     /// <exception cref="EtcdException">The member has refused the call, or gives no answer.</exception>

@@ -15,8 +15,8 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
     private readonly EndpointResolver _resolver = new(client.Options);
 
     /// <summary>
-    /// Asks all members for their state, and adds a concern to the resulting verdict for each of the client's endpoints that
-    /// leads to another cluster or does not respond.
+    /// Asks all members for their state, and adds a concern to the resulting health report (the verdict) for each of the client's
+    /// endpoints that leads to another cluster or does not respond.
     /// </summary>
     public static async Task<ClusterObservation> LookAsync(ClusterConnection client, CancellationToken cancellation)
     {
@@ -46,8 +46,9 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
             }
         }
 
-        // Report an endpoint as silent only if none of its addresses responds, because a member may listen on just one of them.
-        // Skip the endpoints of spares, and of members that are down, which the verdict reports already.
+        // Report an endpoint as silent only if none of its addresses has sent a response header, because a member may listen on
+        // just one of them. Skip the endpoints of spares, which are not members yet, and of members that are not up, which the
+        // verdict reports already.
         if (addresses is [var first, ..] && addresses.All(each => each.Header is null) && !look.Verdict.Members.Any(member =>
             !member.IsUp && member.ClientUrls.Any(url => HostAndPort(url) == HostAndPort(first.Endpoint)))
             && !look.Verdict.Placement.Spares.SelectMany(spare => spare.ClientUrls).Select(HostAndPort)
@@ -69,8 +70,9 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
         null => null,
         { ClusterId: var id } when id != look.ClusterId => $"cluster {id:x} instead of {look.ClusterId:x}",
 
-        // An unlisted member is not necessarily foreign: it may just have been added to this cluster or removed from it. In that
-        // case it reports the same lineage, or it has exited and so failed the later calls.
+        // An unlisted member may just have been added to this cluster or removed from it. It counts as foreign only if its
+        // lineage id (History) differs. If it has reported none, it counts as foreign if all calls to it succeeded, because a
+        // removed member exits and so fails the later ones.
         { MemberId: var id } when look.Verdict.Members.All(member => member.Id != id)
             && (response.History != 0 ? response.History != look.History : response.Failure is null) =>
             $"member {id:x}, which this cluster does not list",
@@ -80,8 +82,9 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
     };
 
     /// <summary>
-    /// Whether the endpoint's list of members lacks this cluster's leader, which shows that it belongs to another cluster. A gRPC
-    /// proxy lists proxies instead of members, so a list counts only if it contains the member that sent it.
+    /// Whether the endpoint's list of members lacks this cluster's leader, which shows that the endpoint belongs to another
+    /// cluster. An entry with the leader's id, but with client URLs that are all different, is not that leader. A gRPC proxy
+    /// lists proxies instead of members, so a list counts only if it contains the member that sent it.
     /// </summary>
     private static bool LacksLeader(ClusterObservation look, Response response) =>
         look.Verdict.Members.FirstOrDefault(member => member is { IsLeader: true, ClientUrls.Count: > 0 }) is { } leader
@@ -168,8 +171,8 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
         public IReadOnlyList<Member> Members { get; init; } = [];
 
         /// <summary>
-        /// The id of the cluster's lineage, which tells apart two clusters with the same cluster id; 0 if the member does not
-        /// report it.
+        /// The id of the cluster's lineage, which changes with each bootstrap, restore or forced recovery, and so tells apart two
+        /// clusters with the same cluster id. It is 0 if the member does not report it or could not be asked.
         /// </summary>
         public ulong History { get; init; }
 

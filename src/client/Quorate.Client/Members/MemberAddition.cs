@@ -1,6 +1,6 @@
 namespace Quorate.Client;
 
-/// <summary>The result of adding a member. Its process has to be started next.</summary>
+/// <summary>The result of adding a member to the cluster. The new member's process has to be started next.</summary>
 /// <param name="Members">All members, including the new one.</param>
 public sealed record MemberAddition(MemberInfo Member, IReadOnlyList<MemberInfo> Members)
 {

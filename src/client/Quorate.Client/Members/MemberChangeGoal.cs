@@ -10,7 +10,10 @@ internal sealed class MemberChangeGoal(string? oldMember, string? newName, IEnum
 {
     private ulong? _oldId;
 
-    /// <summary>The name of the new member; null if the old one was given by its id and is gone.</summary>
+    /// <summary>
+    /// The name of the new member. If none was given, <c>Resolve</c> takes the old member's name. It stays null if there is no
+    /// such name, as when a member is only added, or the old one was given by its id and is gone.
+    /// </summary>
     public string? Name { get; private set; } = string.IsNullOrEmpty(newName) ? null : newName;
 
     /// <summary>The peer URLs of the new member; empty if it will add itself, by starting with <c>etcd --join</c>.</summary>
@@ -34,7 +37,7 @@ internal sealed class MemberChangeGoal(string? oldMember, string? newName, IEnum
 
     /// <summary>
     /// Checks the arguments against the current members, and remembers the old member's id. Ids are never used again, so a later
-    /// member with the same name cannot be mistaken for it.
+    /// member with the same name cannot be mistaken for the old one.
     /// </summary>
     /// <exception cref="ArgumentException">The goal does not fit the members.</exception>
     public void Resolve(ClusterVerdict cluster)
@@ -83,8 +86,9 @@ internal sealed class MemberChangeGoal(string? oldMember, string? newName, IEnum
                 + $"To replace it at the same URL, give its ID: etcdctl member replace {voter.Id:x} --peer-urls={urls}");
         }
 
-        // A successor that an earlier run has promoted looks like any other voter. Require both its name and its peer URLs, or
-        // one mistyped argument could select an unrelated voter, and the old member would be removed without a replacement.
+        // A successor that an earlier run has promoted looks like any other voter. So while the old member is still in the
+        // cluster, require both the successor's name and its peer URLs. Without that rule, one mistyped argument could select an
+        // unrelated voter, and the old member would be removed without a replacement.
         if (_oldId is not null && (PeerUrls.Count == 0 || Name is null))
         {
             throw new ArgumentException($"{voter.Name} at {urls} is a voter already, so {oldMember} would get no successor. "
@@ -122,8 +126,8 @@ internal sealed class MemberChangeGoal(string? oldMember, string? newName, IEnum
                 : $"{text} has no name, so give the name or the peer URLs of the new member");
         }
 
-        // The old member is not in the cluster. Unless there is a sign that an earlier run has removed it, assume that its name
-        // or id is mistyped.
+        // The old member is not in the cluster. If the new member is not there either, and the number of voters is odd, nothing
+        // suggests that an earlier run has removed the old one, so assume that its name or id is mistyped.
         if (_oldId is null && NewIn(cluster) is null && !hasVacancy)
         {
             throw new ArgumentException($"{MemberLookup.DescribeUnknown(members, text)}. If an earlier run has removed it, "

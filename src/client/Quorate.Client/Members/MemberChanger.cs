@@ -27,8 +27,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How long a failure must last before it is acted on. Members need 5 s to notice a silent peer, and count a peer as
-    /// connected only 5 s after it has connected, so a shorter observation could be out of date.
+    /// How long a member must be silent, or the cluster be without a leader, before that counts as a failure. Members need 5 s to
+    /// notice a silent peer, and count a peer as connected only 5 s after it has connected, so a shorter observation could be out
+    /// of date.
     /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(6);
 
@@ -100,7 +101,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         }
     }
 
-    /// <summary>Runs a step. Returns false if it failed with an error that may go away, so that the caller tries again.</summary>
+    /// <summary>
+    /// Runs a step, or a reading of the cluster's state. Returns false if it failed with an error that may go away, so that the
+    /// caller reads the state again and retries.
+    /// </summary>
     private async Task<bool> TryAsync(Func<Task> action)
     {
         try
@@ -127,8 +131,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     {
         _earlierCommit = _look?.Verdict.Members.Max(member => member.AppliedIndex + member.Lag);
 
-        // Clear the conditions first. If this attempt fails, the observation has a gap, and the time for which the conditions
-        // have lasted must start again.
+        // _conditions records whether there is a leader and which members are up. Clear it before reading the state: if the
+        // reading fails, the observation has a gap, so the next reading must count as a change and restart _unchangedSince.
         (string before, _conditions) = (_conditions, "");
         _look = await observer.LookAsync(cancellation).ConfigureAwait(false);
         _conditions = $"{Verdict.HasLeader} {string.Join(' ', Verdict.Members.Select(member => $"{member.Id}:{member.IsUp}"))}";
@@ -173,8 +177,10 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Removes the old member, which does not respond, before its successor exists. It first makes sure that the member is really
-    /// down, and not just unreachable from this client.
+    /// Removes the old member, which is not up, before its successor exists. The silence must have lasted, and the other voters
+    /// that are up must form a quorum. The old member may only be unreachable from this client, so the other members must also
+    /// have lost contact with it. That last check is skipped if the successor cannot be added first and the cluster would still
+    /// tolerate a further failure after the removal.
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
@@ -199,8 +205,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// Finds out whether the other members have also lost their connections to the old one, and returns true once that has lasted
     /// for <c>s_patience</c>. Go etcd reveals the state of its connections in only one way: it refuses to add a member while too
     /// few voters are connected. So this method tries to add the learner. If that succeeds, the old member can stay until the
-    /// end. If the learner cannot be added yet, the request names the leader's own peer URLs. etcd refuses such duplicates, but
-    /// only after it has checked the connections, so this probe changes nothing (spec 03 §3.2).
+    /// end. If <c>canAdd</c> is false, because the learner's peer URLs are unknown or still belong to the old member, the request
+    /// names the leader's own peer URLs. etcd refuses such duplicates, but only after it has checked the connections, so this
+    /// probe changes nothing (spec 03 §3.2).
     /// </summary>
     private async Task<bool> KeepsRefusingToAddAsync(MemberObservation old, bool canAdd)
     {
@@ -247,8 +254,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         }
         else
         {
-            // The new member will be restarted with the same command line later. So its --join URLs omit the old member, which is
-            // about to be removed, unless that is the only voter.
+            // Later restarts of the new member use the same command line. So its --join URLs omit the old member, which is about
+            // to be removed, unless the old member is the only voter.
             MemberObservation[] voters = [.. Verdict.Members.Where(member => !member.IsLearner && member.ClientUrls.Count > 0)];
             Report(new(MemberChangeStep.WaitingForStart, $"Waiting for {goal.Name ?? "the new member"} to start")
             {
@@ -278,9 +285,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Whether a member has applied everything that was committed at the previous observation. This is stricter than Go etcd,
-    /// which promotes a learner that still lacks a tenth of the log. If this client cannot reach the member, its lag is unknown,
-    /// and the leader's own check has to suffice.
+    /// Whether a member has no lag, or has applied everything that was committed when the cluster's state was read the time
+    /// before. This is stricter than Go etcd, which promotes a learner that still lacks a tenth of the log. If this client cannot
+    /// reach the member, its lag is unknown, and the leader's own check has to suffice.
     /// </summary>
     private bool HasCaughtUp(MemberObservation member)
     {
@@ -294,13 +301,13 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     }
 
     /// <summary>
-    /// Removes the old member after its successor has become a voter and has caught up. If the old member is the leader, it first
-    /// transfers the leadership to the successor.
+    /// Removes the old member after its successor has become a voter and has caught up. If the old member is the leader and this
+    /// client can reach it, this call only transfers the leadership to the successor, and a later step removes the member.
     /// </summary>
     private async Task RetireAsync(MemberObservation old, MemberObservation successor)
     {
-        // While another voter is down, keep the old member if it is up or if the quorum would be lost without it. Tolerating a
-        // further failure matters more than finishing the replacement.
+        // While another voter is down, keep the old member if it is up itself, or if the voters that are up would be no quorum
+        // after its removal. Tolerating a further failure matters more than finishing the replacement.
         MemberObservation? down = Verdict.Members
             .FirstOrDefault(each => each is { IsLearner: false, IsUp: false } && each != old);
         if (down is not null && (old.IsUp || Verdict.QuorumMarginWithout(old) < 0))
@@ -338,7 +345,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private bool HasLastingSilence(MemberObservation member) =>
         IsLasting || (member.Condition == MemberCondition.Down && member.LastContact >= s_patience);
 
-    /// <summary>Calls the leader if it has answered, or else another voter.</summary>
+    /// <summary>Calls a voter that answered when the cluster's state was last read, preferably the leader.</summary>
     /// <param name="avoided">A member that is called only if no other voter has answered.</param>
     private Task<T> CallAsync<T>(MemberObservation? avoided, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)
     {
@@ -354,8 +361,8 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private void Wait(string reason) => Report(new(MemberChangeStep.Waiting, $"Waiting: {reason}"));
 
     /// <summary>
-    /// Passes a report to the caller, unless it equals the previous one. A learner's lag changes all the time, so consecutive
-    /// reports of it are at least 6 s apart.
+    /// Passes a report to the caller, unless it equals the previous one. The new member's lag changes all the time, so
+    /// consecutive <c>CatchingUp</c> reports are at least <c>s_patience</c> apart.
     /// </summary>
     private void Report(MemberChangeProgress report)
     {

@@ -13,7 +13,10 @@ internal static class MemberLookup
     /// <summary>Whether a text counts as an id even if no member has it. Shorter ones, such as "db1", may be names.</summary>
     public static bool IsId(string text) => text.Length >= UsualIdLength && ParseId(text) is not null;
 
-    /// <summary>Returns the member with that id if there is one, and otherwise all members with that name.</summary>
+    /// <summary>
+    /// Returns the member whose id is the text, if there is one. If not, returns all members with that name, or none if the text
+    /// is long enough to count as an id (see <c>IsId</c>).
+    /// </summary>
     public static MemberInfo[] Find(IReadOnlyList<MemberInfo> members, string text)
     {
         MemberInfo[] withId = [.. members.Where(member => member.Id == ParseId(text))];

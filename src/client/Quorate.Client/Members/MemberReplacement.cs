@@ -11,6 +11,6 @@ public sealed record MemberReplacement(string Member)
     /// </summary>
     public IReadOnlyList<string> NewPeerUrls { get; init; } = [];
 
-    /// <summary>The name of the new member; null for that of the old one.</summary>
+    /// <summary>The name of the new member; null to reuse the name of the old member.</summary>
     public string? NewName { get; init; }
 }

@@ -6,8 +6,8 @@ namespace Quorate.Client.Members;
 internal sealed record MemberStartCommand(string Name, string PeerUrl, string ClientUrl = "", bool IsLearner = false)
 {
     /// <summary>
-    /// Checks what a user has typed. The client URL defaults to the next port below the peer port that no other member has on
-    /// that host: 2379 for 2380.
+    /// Checks the name and the URLs that a user has typed, and creates the record. If only the peer URL is given, the client URL
+    /// gets its host and the next lower port that no other member uses on that host: 2379 for 2380.
     /// </summary>
     /// <exception cref="ArgumentException">The name is empty, or a URL is invalid.</exception>
     public static MemberStartCommand Of(string name, string peerUrl, string clientUrl, IEnumerable<MemberInfo> members)

@@ -19,7 +19,9 @@ internal sealed class KeyNamespace(ByteString prefix)
 
     public ByteString Prefix => prefix;
 
-    /// <summary>Returns a copy of a request in which all keys have the prefix.</summary>
+    /// <summary>
+    /// Returns a copy of a request in which the keys have the prefix. A request of a type without keys is returned as it is.
+    /// </summary>
     public T Enter<T>(T request)
         where T : class
     {
@@ -34,7 +36,9 @@ internal sealed class KeyNamespace(ByteString prefix)
         return copy;
     }
 
-    /// <summary>Removes the prefix from all keys in an answer.</summary>
+    /// <summary>
+    /// Removes the prefix from all keys in an answer. From the list of a lease's keys, it also drops those outside the namespace.
+    /// </summary>
     public void Leave(object answer)
     {
         switch (answer)
@@ -107,7 +111,9 @@ internal sealed class KeyNamespace(ByteString prefix)
         }
     }
 
-    /// <summary>Adds the prefix to the names in requests of the lock and election services (spec 03 §7.7, §7.8).</summary>
+    /// <summary>
+    /// Adds the prefix to the names and keys in requests of the lock and election services (spec 03 §7.7, §7.8).
+    /// </summary>
     private void EnterQueue(object request)
     {
         switch (request)

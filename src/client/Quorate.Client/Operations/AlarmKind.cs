@@ -3,7 +3,9 @@ namespace Quorate.Client;
 /// <summary>The causes of alarms.</summary>
 public enum AlarmKind
 {
-    /// <summary>A cause that this version of the library does not know.</summary>
+    /// <summary>
+    /// No cause. An alarm whose cause this version of the library does not know has a value outside this enumeration instead.
+    /// </summary>
     None,
 
     /// <summary>The database has reached its quota. Writes fail until there is space and the alarm is disarmed.</summary>

@@ -4,7 +4,7 @@ using System.Diagnostics.Metrics;
 namespace Quorate.Client;
 
 /// <summary>
-/// The traces and metrics of clients. There is a span and a duration for each attempt of a call. Counters show the watches,
+/// The traces and metrics of clients. There is a span and a duration for each attempt of a unary call. Counters show the watches,
 /// leases, resumed streams and lost leases.
 /// </summary>
 public static class ClientTelemetry
@@ -22,7 +22,8 @@ public static class ClientTelemetry
     internal static Histogram<double> Duration { get; } = s_meter.CreateHistogram<double>("quorate.client.call.duration", "s",
         "The duration of one attempt of a call, by method, member and status.", tags: null, new InstrumentAdvice<double>
         {
-            // The default buckets are made for milliseconds. The first of them would contain every call of up to 5 s.
+            // The default buckets are made for milliseconds. These durations are in seconds, so every call of up to 5 s would
+            // fall into the same bucket.
             HistogramBucketBoundaries = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
         });
 

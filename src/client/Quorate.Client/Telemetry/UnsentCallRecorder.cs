@@ -4,12 +4,12 @@ using Grpc.Core.Interceptors;
 namespace Quorate.Client.Telemetry;
 
 /// <summary>
-/// Records a unary call that found no connection in the traces and metrics. Such a call never reaches the telemetry interceptor,
-/// so it is started once more on this invoker, which sends nothing and fails with the original error.
+/// Makes a unary call appear in the traces and metrics although it found no connection to a member. Such a call never reaches the
+/// telemetry interceptor, so it is started once more on this invoker, which sends nothing and fails with the original error.
 /// </summary>
 internal sealed class UnsentCallRecorder(RpcException error) : CallInvoker
 {
-    /// <param name="start">Starts the call. It reaches no member.</param>
+    /// <param name="start">Starts the call on the invoker that it is given, which here sends nothing.</param>
     public static async Task RecordAsync<TRequest, TResponse>(Uri endpoint, RpcException error, TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TResponse>> start)
     {

@@ -4,8 +4,8 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// Names the watches that a progress request is meant for, in a field that members ignore. Quorate's proxy has a stream to a
-/// member for each range, and would otherwise have to ask on all of them.
+/// Names the watches that a progress request is meant for, in an extra protobuf field that members ignore. Quorate's proxy has a
+/// stream to a member for each range, and without these ids it would have to request progress on all of those streams.
 /// </summary>
 internal static class ProgressWatchIds
 {

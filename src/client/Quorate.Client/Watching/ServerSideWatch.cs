@@ -7,7 +7,9 @@ namespace Quorate.Client.Watching;
 /// One watch as it is registered at a member. A <c>WatchSubscription</c> normally has one, and two while it moves to another
 /// stream or start revision.
 /// </summary>
-/// <param name="owner">Null for a request that only tests whether the member responds.</param>
+/// <param name="owner">
+/// The subscription that gets the responses; null for a probe that only tests whether the member responds.
+/// </param>
 internal sealed class ServerSideWatch(SharedWatchStream stream, WatchSubscription? owner, WatchCreateRequest request)
 {
     private const int BatchBytes = 64 * 1024;

@@ -7,9 +7,9 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// One gRPC stream that carries many watches. It keeps reading when the reader of one watch is slow, unless that is its only
-/// watch. The stream never reconnects: when it fails, it tells each watch why, and each <c>WatchReader</c> resumes by itself.
-/// Callers hold the lock of <see cref="WatchStreamPool"/>.
+/// One gRPC stream that carries many watches. It keeps reading when the reader of one watch is slow, unless that is the stream's
+/// only watch. The stream never reconnects: when it fails, it tells each watch why, and each <c>WatchReader</c> resumes by
+/// itself. Callers of its methods hold the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 internal sealed class SharedWatchStream
 {
@@ -76,14 +76,14 @@ internal sealed class SharedWatchStream
     public int Count { get; private set; }
 
     /// <summary>
-    /// Whether the member has left a progress request unanswered, and has sent no progress report since. New watches then prefer
-    /// another stream.
+    /// Whether the member has left the progress request of a periodic check unanswered for <c>s_step</c>, and has sent no
+    /// progress report since. New watches then prefer another stream.
     /// </summary>
     public bool IsOverdue { get; private set; }
 
     /// <summary>
-    /// Whether the member has answered a create request within the last second. It is then working through the queue, so a watch
-    /// that is still unconfirmed should not time out.
+    /// Whether the member has answered a create request within the last second. It is then working through this stream's create
+    /// requests, so a watch that is still unconfirmed should not time out.
     /// </summary>
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
@@ -103,8 +103,8 @@ internal sealed class SharedWatchStream
         Count++;
         _creations.Add(watch);
 
-        // Start the timeout for the confirmation, except for the first attempt of the stream's first watch. That one delays no
-        // other watch, so it is enough that the periodic check notices a silent member.
+        // Start the timeout for the confirmation, unless this is the stream's first watch and no earlier attempt of it has
+        // failed. Such a watch delays no other one, so it is enough that the periodic check notices a silent member.
         if (++_added > 1 || _failures > 0)
         {
             ExpectResponse();
@@ -134,8 +134,9 @@ internal sealed class SharedWatchStream
             SendCancel(watch.Id);
         }
 
-        // A healthy stream stays open without watches until the next periodic check, because locks open and close watches in
-        // quick succession and can reuse it.
+        // A stream normally stays open without watches until the next periodic check, because locks open and close watches in
+        // quick succession and can reuse it. Close it now if reuse is unlikely: its last watch has moved away or had paused it
+        // (isSpent), it never confirmed a watch, it accepts no more watches, or many streams are open.
         if (--Count == 0 && (isSpent || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
             Close();
@@ -145,8 +146,9 @@ internal sealed class SharedWatchStream
     }
 
     /// <summary>
-    /// Requests a progress report for a watch. etcd's proxy sends none, so there a waiting reader gets a substitute with the
-    /// revision 0, which tells a cache to check its range with a read instead.
+    /// Requests a progress report for a watch. A server that does not echo the client's watch ids is etcd's proxy, which sends no
+    /// reports. There a waiting reader gets a substitute with the revision 0, which tells a cache to check its range with a read
+    /// instead.
     /// </summary>
     public void RequestProgress(ServerSideWatch watch)
     {
@@ -236,8 +238,9 @@ internal sealed class SharedWatchStream
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
             if (Group is not null)
             {
-                // The member reports progress, so the watches of this group have caught up and can move to a common stream. If it
-                // sends a separate report for each watch, each one knows its revision already, and 0 is passed.
+                // A stream with a group carries watches that may be behind. The member reports progress, so they have caught up
+                // and can move to a stream without a group. If the member sends a separate report for each watch, each
+                // subscription knows its own position already, so 0 is passed as the revision reached.
                 _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle(
                     response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0, _revision));
             }
@@ -288,22 +291,23 @@ internal sealed class SharedWatchStream
             }
             else
             {
-                // etcd's proxy does not answer a progress request, and logs an error for it. To create traffic, cancel a watch
-                // that does not exist, which has no effect.
+                // The server has not echoed a watch id, so it may be etcd's proxy, which does not answer a progress request and
+                // logs an error for it. To create traffic, cancel a watch that does not exist, which has no effect.
                 SendCancel(long.MaxValue);
                 ExpectResponse();
             }
         }
 
-        // Also have the connection checked. If all of it is silent, the watches need another one to resume on, and HTTP/2's pings
-        // would take twice as long to show that.
+        // Also have the connection checked. If the whole connection is silent, the watches need another one to resume on, and
+        // HTTP/2's pings would take twice as long to reveal the silence.
         _ = _route.Endpoint.ExpectResponseAsync();
     }
 
     /// <summary>
     /// Requests a progress report halfway between two checks, on streams of caches only. An interruption is costly for a cache,
     /// which then reads its whole range again. With more frequent responses, a member can stall for longer before the stream's
-    /// silence reaches the limit. The request names only one watch, so that a proxy need not ask for all of them.
+    /// silence reaches the limit. The request names only one watch, so that Quorate's proxy need not request progress for every
+    /// watch.
     /// </summary>
     private void SendHeartbeat()
     {
@@ -317,9 +321,10 @@ internal sealed class SharedWatchStream
     }
 
     /// <summary>
-    /// Requests a progress report, and repeats the request until one arrives. A member ignores the request while any watch of the
-    /// stream is catching up or waits for a future start revision (spec 02 §7.5). So new watches avoid a stream whose report is
-    /// overdue, and after the last attempt, watches that wait for a future revision are restarted at the current one.
+    /// Requests a progress report, and repeats the request every <c>s_step</c> until one arrives, at most six times in all. A
+    /// member ignores the request while any watch of the stream is catching up or waits for a future start revision
+    /// (spec 02 §7.5). So new watches avoid a stream whose report is overdue, and after the last attempt, watches that wait for a
+    /// future revision are restarted at the current one.
     /// </summary>
     private void Ask(int attempt)
     {
@@ -331,11 +336,11 @@ internal sealed class SharedWatchStream
 
         if (attempt == 1 && Silence >= s_step && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
         {
-            // A missing report does not prove that the member hangs, so send a probe that a live member always answers: a watch
-            // on an empty range, which it refuses whatever the token, in a response that carries its revision. The probe uses the
-            // key of a real watch, because a key that the user may not read would be audited as a denial. It avoids the key 0,
-            // which as the end of a range means all keys. Its start revision is negative, because recent etcd refuses that before
-            // it looks at the token, and so logs nothing if the token has expired.
+            // The first request got no report. That does not prove that the member hangs, so send a probe that a live member
+            // always answers: a watch on an empty range, which it refuses whatever the token, in a response that carries its
+            // revision. The probe uses the key of a real watch, because a key that the user may not read would be audited as a
+            // denial. It avoids the key 0, which as the end of a range means all keys. Its start revision is negative, because
+            // recent etcd refuses that before it looks at the token, and so logs nothing if the token has expired.
             ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
             _creations.Add(new ServerSideWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
         }
@@ -365,7 +370,8 @@ internal sealed class SharedWatchStream
             return;
         }
 
-        // The limit grows, so that an overloaded member is given enough time in the end.
+        // The limit doubles with each failed attempt before this stream, up to 32 connect timeouts, so that an overloaded member
+        // is given enough time in the end.
         TimeSpan limit = _route.Endpoint.Limit(1 << Math.Min(_failures, 5));
         if (silentSteps * s_step > limit)
         {

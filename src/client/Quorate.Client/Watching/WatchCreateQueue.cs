@@ -24,7 +24,7 @@ internal sealed class WatchCreateQueue(Action<WatchRequest> send, Action<ServerS
 
     public void Add(ServerSideWatch watch)
     {
-        // Ids start at 1. etcd's proxy numbers watches from 0, so its first id cannot be mistaken for an echo of the client's.
+        // Ids start at 1. etcd's proxy numbers watches from 0, so its first id cannot be mistaken for an echo of the client's id.
         watch.Id = ++_lastId;
         _unsent.Enqueue(watch);
         SendMore();
@@ -76,8 +76,9 @@ internal sealed class WatchCreateQueue(Action<WatchRequest> send, Action<ServerS
             {
                 (watch.Request.WatchId, watch.Request.Fragment) = (watch.Id, true);
 
-                // Unless the server is known to be a member, it may be etcd's proxy, which ignores progress requests. Ask for
-                // periodic notifications instead, so that the revision at which the watch would resume stays recent.
+                // Members echo the id that the client chose for a watch. Until this server has done so (EchoesIds), it may be
+                // etcd's proxy, which ignores progress requests. So also ask for periodic progress notifications, which keep the
+                // revision at which the watch would resume recent.
                 watch.Request.ProgressNotify |= !EchoesIds;
                 _inFlight.Add(watch);
                 send(new WatchRequest { CreateRequest = watch.Request });

@@ -48,9 +48,10 @@ internal sealed class WatchMemoryLimiter(int limit)
     }
 
     /// <summary>
-    /// If the common pool is full, drops unread responses until a quarter of it is free, so that this is rarely needed. The
-    /// remaining room is divided evenly among the watches, and what one does not need goes to the others. So only the slowest
-    /// readers have responses dropped, which they fetch again later, and abandoned watches cannot crowd out the others.
+    /// If the unread responses exceed the pool that all watches share (<c>CommonBytes</c>), drops responses until a quarter of
+    /// the pool is free, so that this is rarely needed. The other three quarters are divided evenly among the watches, and what
+    /// one does not need goes to the others. So only the slowest readers have responses dropped, which they fetch again later,
+    /// and abandoned watches cannot crowd out the others.
     /// </summary>
     public void EnforceLimit()
     {

@@ -10,7 +10,8 @@ public sealed record WatchOptions
     public bool WithPrevious { get; init; }
 
     /// <summary>
-    /// Whether the watch also returns batches without events. They report how far it has come while nothing changes.
+    /// Whether the watch also returns batches without events. They report the revision that the watch has reached while none of
+    /// its keys change.
     /// </summary>
     public bool WithProgress { get; init; }
 

@@ -32,7 +32,7 @@ internal sealed class WatchProgressTracker(TimeProvider time, Action<WatchReques
         SendQueued();
     }
 
-    /// <param name="watch">The watch that the response is for, if any.</param>
+    /// <param name="watch">The confirmed watch whose id the response carries; null if there is none.</param>
     /// <param name="confirmations">The number of watches that the member has confirmed so far.</param>
     public void Note(WatchResponse response, ServerSideWatch? watch, long confirmations)
     {
@@ -61,7 +61,7 @@ internal sealed class WatchProgressTracker(TimeProvider time, Action<WatchReques
 
     /// <summary>
     /// Returns the header of the latest accepted progress report, after whose revision the watch can resume. Returns null if
-    /// there is none, or if the watch was confirmed only after that report arrived.
+    /// there is none, or if the watch had not been confirmed when that report arrived.
     /// </summary>
     public ResponseHeader? ReachedBy(ServerSideWatch watch) =>
         watch.Number > 0 && watch.Number <= _accepted?.Confirmations ? _accepted.Header : null;

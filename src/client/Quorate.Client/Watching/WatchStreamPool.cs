@@ -5,7 +5,7 @@ namespace Quorate.Client.Watching;
 
 /// <summary>
 /// The watch streams of a client. Only watches with the same headers share a stream. The headers include the token and what
-/// interceptors have added, so a watch never runs under another one's identity.
+/// interceptors have added, so a watch never runs under the identity of another watch's caller.
 /// </summary>
 internal sealed class WatchStreamPool(ClusterConnection cluster)
 {
@@ -69,9 +69,10 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
         string headers = string.Join('\n', (options.Headers ?? Metadata.Empty)
             .Select(header => $"{header.Key}:{(header.IsBinary ? Convert.ToHexString(header.ValueBytes) : header.Value)}"));
 
-        // A stream with a negative index carries only one watch, so it can be paused. That is better than cancelling the watch,
-        // after which etcd still sends up to 1,000 revisions. Only a watch whose reader has already proved slow gets such a
-        // stream, because a proxy such as nginx needs a connection for each stream.
+        // The index numbers the streams that could carry this watch. A stream with a negative index carries only one watch, so it
+        // can be paused. That is better than cancelling the watch, after which etcd still sends up to 1,000 revisions. Only a
+        // watch that was moved to CatchingUp because its reader is slow gets such a stream, because a proxy such as nginx needs a
+        // connection for each stream.
         for (int index = watch.WasDisplaced && group == WatchSubscription.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
         {
             var key = new Key(watch.Route.Connection, watch.Purpose, group, index, headers, options.Credentials,

@@ -20,8 +20,9 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     private const int Overhead = 200;
 
     /// <summary>
-    /// A watch may buffer a sixteenth of the memory that all watches share, which is 4 MiB by default. Beyond that, a watch of
-    /// events leaves a shared stream, so that it delays no other watch. It catches up when its reader has.
+    /// A watch may buffer a sixteenth of the memory that all watches share; that sixteenth is 4 MiB by default. Beyond that, a
+    /// watch with the purpose <c>Events</c> leaves a shared stream, so that it delays no other watch. It is reopened when its
+    /// reader has taken the buffered responses.
     /// </summary>
     private const int BufferDivisor = 16;
 
@@ -63,14 +64,15 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     public int Failures => failures;
 
     /// <summary>
-    /// Null for a watch that is up to date ("settled"). A watch that is still catching up has a group, and shares a stream only
-    /// with the watches of the same group, so that it does not delay the settled ones.
+    /// A watch shares a stream only with watches that have the same object here. It is null for ordinary watches that are up to
+    /// date ("settled"). Other groups keep watches apart from those: <c>CatchingUp</c> for watches with old events to fetch, and
+    /// new objects to isolate watches, such as one with a slow reader or those at etcd's proxy.
     /// </summary>
     public object? Group { get; set; }
 
     /// <summary>
-    /// Whether the client itself, and not a failure, has ended the subscription. The reader then reopens the watch on a stream of
-    /// its <see cref="Group"/>.
+    /// Whether the client has ended the subscription in order to move the watch to another stream. The reader then reopens the
+    /// watch on a stream of its <see cref="Group"/>.
     /// </summary>
     public bool IsDisplaced { get; private set; }
 
@@ -99,20 +101,21 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
 
     /// <summary>
-    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch that is catching up
-    /// gets a much smaller buffer, because its HTTP/2 window already holds the data that follows.
+    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch with a <c>Group</c>,
+    /// such as one that is catching up, gets a much smaller buffer, because its HTTP/2 window already holds the data that
+    /// follows.
     /// </summary>
     public bool NeedsPause => Group is null ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
 
     /// <summary>
-    /// The highest revision in a member's confirmation of this watch. A progress report up to that revision may have been made
-    /// before the watch existed.
+    /// The highest revision in the headers of the member's confirmations of this watch; 0 before the first one. A progress report
+    /// up to that revision may have been made before the watch existed.
     /// </summary>
     public long ConfirmedAt { get; private set; }
 
     /// <summary>
-    /// A header up to whose revision the watch has missed no event; null if none is known. It is available only once the reader
-    /// has taken every queued response, because resuming there earlier would skip them.
+    /// A header up to whose revision the watch has missed no event; null if none is known. It is available only once the
+    /// subscription has ended and the reader has taken every queued response, because resuming there earlier would skip them.
     /// </summary>
     public ResponseHeader? Reached => _isDrained ? _reached : null;
 
@@ -216,8 +219,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
             Deliver(response);
             if (Group == CatchingUp && failures == 0 && watch.Start > ConfirmedAt + 1 && !route.Connection.ChoosesWatchIds)
             {
-                // The user has asked for a future revision, which would block progress reports on this stream. Rewind the watch
-                // now and not at the next periodic check, when its token may have expired.
+                // The watch starts beyond the member's next revision, which would block progress reports on this stream. Restart
+                // it at the current revision now, and not at the next periodic check, when its token may have expired.
                 Rewind(watch, ConfirmedAt);
             }
         }
@@ -242,7 +245,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
 
         // A revision cannot be split, so its reader needs that memory in any case. Count a response as at most just over half of
-        // the pool: then one response of any size fits, but two huge ones do not.
+        // the memory that all watches share: then one response of any size fits, but two huge ones do not.
         size = Math.Min(size, (streams.Memory.CommonBytes / 2) + 1);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
@@ -270,11 +273,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     /// </summary>
     /// <param name="reached">
     /// A recent revision up to which the watch has missed nothing. The moved watch starts there, because the revision of its last
-    /// event may be compacted. With null, no such revision is known yet, and the watch is not moved.
+    /// event may be compacted. It is 0 if the watch's own position is recent enough. With null, no such revision is known yet,
+    /// and the watch is not moved.
     /// </param>
     /// <param name="revision">
-    /// The member's current revision. A watch from <c>CatchingUp</c> starts no later, because a future start revision would block
-    /// the progress reports of its new stream.
+    /// The highest revision that the member has sent on the stream. A watch from <c>CatchingUp</c> starts no later, because a
+    /// future start revision would block the progress reports of its new stream.
     /// </param>
     public void Settle(long? reached, long revision)
     {
@@ -287,8 +291,9 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
 
     /// <summary>
     /// Restarts a watch that waits for a future revision at the member's current one, because the member sends no progress
-    /// reports on a stream with such a watch. The extra events are filtered out. Watches in the groups that search for an
-    /// oversized message are left alone, because the current revision may be the oversized one.
+    /// reports on a stream with such a watch. Events before the requested revision are filtered out. Watches in a group other
+    /// than <c>CatchingUp</c> are left alone: such a group may serve to find which watch got an oversized message, and the
+    /// current revision may be the oversized one.
     /// </summary>
     public void Rewind(ServerSideWatch watch, long revision)
     {

@@ -4,8 +4,9 @@ using Microsoft.Win32.SafeHandles;
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
-/// A file that every write appends to, using the operating system's append mode. logrotate's "copytruncate" truncates the file
-/// while it is open; a write at a remembered position, as in .NET's own append mode, would then leave a hole before it.
+/// A file that every write appends to: on Unix through the system's append mode, and on Windows by asking for the current length
+/// each time. logrotate's "copytruncate" truncates the file while it is open; a write at a remembered position, as in .NET's own
+/// append mode, would then leave a hole before it.
 /// </summary>
 internal sealed unsafe partial class AppendedFile : IDisposable
 {
@@ -82,7 +83,8 @@ internal sealed unsafe partial class AppendedFile : IDisposable
     }
 
     /// <summary>
-    /// Like <see cref="Write"/>, but if the disk fills up halfway, it truncates the file again, so that no partial line remains.
+    /// Like <see cref="Write"/>, but if the disk fills up halfway, it truncates the file to its earlier length and throws, so
+    /// that no partial line remains.
     /// </summary>
     public void WriteWhole(ReadOnlySpan<byte> data)
     {

@@ -51,11 +51,12 @@ public sealed class EtcdLog : IDisposable
     public const string Journal = "systemd/journal";
 
     /// <summary>
-    /// How long the slowest output has been blocked on the line that it is writing; zero if none is being written.
+    /// How long the slowest output has been blocked on the line that it is writing; zero if none is being written. Only outputs
+    /// with a queue measure this.
     /// </summary>
     public TimeSpan LineDuration => _outputs.Select(output => output.LineDuration).DefaultIfEmpty().Max();
 
-    /// <summary>The log for lines that are written before the settings are known.</summary>
+    /// <summary>A JSON log on standard error, for code that has no configured log, as before the settings are known.</summary>
     public static EtcdLog Default { get; } = new(LogLevel.Info, ["default"], isConsole: false, TimeProvider.System);
 
     /// <summary>Whether a value of --log-outputs is the path of a file.</summary>
@@ -107,7 +108,10 @@ public sealed class EtcdLog : IDisposable
         }
     }
 
-    /// <summary>Writes the queued lines before the process ends. Returns false if the last line may be lost.</summary>
+    /// <summary>
+    /// Waits briefly for the queued lines to be written before the process ends; queues accept no lines afterwards. Returns false
+    /// if the last line may be lost, because the log was disposed or a queue did not empty in time.
+    /// </summary>
     internal bool TryDrain() => !_isClosed && _outputs.All(output => output.TryDrain());
 
     internal static ILogOutput Open(string output, LogRotation? rotation, TimeProvider time)
@@ -221,7 +225,7 @@ public sealed class EtcdLog : IDisposable
             : time.ToString("zzz", CultureInfo.InvariantCulture).Replace(":", "", StringComparison.Ordinal));
     }
 
-    /// <summary>Returns the name of the logger, if the first field contains it.</summary>
+    /// <summary>Returns the value of the first field if its key is "logger"; otherwise null.</summary>
     private static string? LoggerOf(IReadOnlyList<(string Key, object? Value)> fields) =>
         fields.Count > 0 && fields[0].Key == "logger" ? (string?)fields[0].Value : null;
 

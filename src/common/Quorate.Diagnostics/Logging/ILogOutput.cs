@@ -10,9 +10,14 @@ internal interface ILogOutput : IDisposable
     /// <param name="line">The line, including its line feed.</param>
     void Write(LogLevel level, byte[] line);
 
-    /// <summary>How long the output has been blocked on the line that it is writing; zero if none is being written.</summary>
+    /// <summary>
+    /// How long the output has been blocked on the line that it is writing; zero if none is being written, or if the output does
+    /// not measure it.
+    /// </summary>
     TimeSpan LineDuration => TimeSpan.Zero;
 
-    /// <summary>Takes no more lines, and waits briefly for those that are queued. Returns false if some are left.</summary>
+    /// <summary>
+    /// If the output has a queue, closes it and waits briefly until its lines are written. Returns false if some may be left.
+    /// </summary>
     bool TryDrain() => true;
 }

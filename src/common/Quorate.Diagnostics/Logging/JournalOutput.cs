@@ -39,7 +39,7 @@ internal sealed class JournalOutput : ILogOutput
         }
         catch (SocketException)
         {
-            // The journal was restarted, and listens on a new socket with the same name.
+            // The journal may have been restarted, and then listens on a new socket with the same name. Reconnect and send again.
             try
             {
                 Socket socket = Connect();
@@ -56,7 +56,9 @@ internal sealed class JournalOutput : ILogOutput
 
     public void Dispose() => _socket.Dispose();
 
-    /// <summary>Encodes the message with its length in front, so that it may contain any bytes.</summary>
+    /// <summary>
+    /// Encodes a line as a journal entry. Its field MESSAGE has its length in front, so that it may contain any bytes.
+    /// </summary>
     private static byte[] Encode(LogLevel level, byte[] line)
     {
         int priority = level switch { LogLevel.Debug => 7, LogLevel.Info => 6, LogLevel.Warn => 4, LogLevel.Error => 3, _ => 2 };

@@ -4,7 +4,9 @@ using Quorate.Server.Hosting;
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>When a log file is rotated, and which rotated files are kept (spec 06 §12.4).</summary>
-/// <param name="MaxBytes">The maximum size of a file, in bytes.</param>
+/// <param name="MaxBytes">
+/// The maximum size of a file, in bytes. Only a single write that is larger, or a failed rotation, can exceed it.
+/// </param>
 /// <param name="MaxDays">The number of days to keep a rotated file; 0 for no limit.</param>
 /// <param name="MaxBackups">The number of rotated files to keep; 0 for no limit.</param>
 /// <param name="LocalTime">Whether the names of rotated files contain the local time instead of UTC.</param>
@@ -51,7 +53,10 @@ internal sealed record LogRotation(long MaxBytes, int MaxDays, int MaxBackups, b
 
     private static bool Boolean(JsonElement root, string name) => Value(root, name, "bool")?.GetBoolean() ?? false;
 
-    /// <summary>Returns a property of the object; null if it is missing.</summary>
+    /// <summary>
+    /// Returns a property of the root object; null if it is missing or JSON null. Throws if it does not have the given Go type,
+    /// "int" or "bool".
+    /// </summary>
     private static JsonElement? Value(JsonElement root, string name, string type)
     {
         if (root.ValueKind != JsonValueKind.Object)

@@ -17,7 +17,9 @@ internal static unsafe partial class MemfdSender
     private const int Descriptors = 1;
     private const int NoSignal = 0x4000;
 
-    /// <exception cref="SocketException">The receiver has closed the socket.</exception>
+    /// <exception cref="SocketException">
+    /// The file could not be created or written, or the socket did not take the descriptor, as when the receiver is gone.
+    /// </exception>
     public static void Send(Socket socket, ReadOnlySpan<byte> data)
     {
         int file = Create("quorate-log", CloseOnExecute | AllowSealing);

@@ -22,7 +22,10 @@ internal sealed class QueuedOutput : ILogOutput
     private long _dropped;
     private long _bytes;
 
-    /// <summary>When the present line was begun, by <see cref="Environment.TickCount64"/>; 0 between lines.</summary>
+    /// <summary>
+    /// When the writer thread began to write its current line, as a value of <see cref="Environment.TickCount64"/>; 0 between
+    /// lines.
+    /// </summary>
     private long _lineBegan;
 
     public QueuedOutput(IReadOnlyList<ILogOutput> outputs)
@@ -55,7 +58,10 @@ internal sealed class QueuedOutput : ILogOutput
         }
     }
 
-    /// <summary>Waits until all lines are written, but no longer than two seconds.</summary>
+    /// <summary>
+    /// Closes the queue, and waits at most two seconds for its lines to be written. Returns false if the time runs out, or at
+    /// once if the writer thread itself calls it.
+    /// </summary>
     public bool TryDrain()
     {
         _lines.CompleteAdding();

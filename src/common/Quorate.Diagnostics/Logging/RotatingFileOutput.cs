@@ -5,8 +5,8 @@ using Quorate.Server.Logging;
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
-/// A log file that is renamed and started anew when the next line would exceed its maximum size. The new name contains the time
-/// (spec 06 §12.4). Not thread-safe.
+/// A log file that is renamed and started anew when the next line would exceed its maximum size. The name of the renamed file
+/// contains the time of the rotation (spec 06 §12.4). Not thread-safe.
 /// </summary>
 internal sealed class RotatingFileOutput : ILogOutput
 {
@@ -20,7 +20,7 @@ internal sealed class RotatingFileOutput : ILogOutput
     private readonly TimeProvider _time;
     private UnixFileMode _mode;
 
-    /// <summary>The open log file; null after a rotation, until the new file could be opened.</summary>
+    /// <summary>The open log file; null from the start of a rotation until <c>OpenFile</c> has opened the path again.</summary>
     private AppendedFile? _file;
 
     public RotatingFileOutput(string path, LogRotation rotation, TimeProvider time, UnixFileMode mode = AppendedFile.DefaultMode)
@@ -68,7 +68,10 @@ internal sealed class RotatingFileOutput : ILogOutput
 
     public void Dispose() => _file?.Dispose();
 
-    /// <summary>Returns the permissions of a log file, which its successor also gets.</summary>
+    /// <summary>
+    /// Returns the permissions of a log file, for the next log file or a compressed copy. If the file is missing, and on Windows,
+    /// they are read and write for the owner.
+    /// </summary>
     private static UnixFileMode ModeOf(string path) =>
         OperatingSystem.IsWindows() || !File.Exists(path) ? UnixFileMode.UserRead | UnixFileMode.UserWrite
             : File.GetUnixFileMode(path);

@@ -12,8 +12,8 @@ public static class Secrets
     private const string Hidden = "***";
 
     /// <summary>
-    /// A value of --cluster-secret that is longer than this cannot be a path. It is probably the file's content, given by
-    /// mistake, and is hidden.
+    /// --cluster-secret takes the path of a file. A value with more characters than this is probably the file's content, given by
+    /// mistake. It is hidden for every setting with "secret" in its name.
     /// </summary>
     private const int MaxPathLength = 1024;
 
@@ -26,8 +26,8 @@ public static class Secrets
             string argument = arguments[index];
             if (IsPem(argument))
             {
-                // Hide all the remaining arguments too. If the content of a key file was passed without quotes, the shell has
-                // split it into many of them.
+                // This argument starts a PEM block. Hide all the remaining arguments too. If the content of a key file was passed
+                // without quotes, the shell has split it into many of them.
                 return [.. shown[..index], Hidden];
             }
 
@@ -65,7 +65,7 @@ public static class Secrets
 
     private static bool IsSecretFile(string name) => Normalize(name).Contains("secret", StringComparison.Ordinal);
 
-    /// <summary>Whether the value may have the form user:password.</summary>
+    /// <summary>Whether a setting's name ends in "-user", so that its value may have the form user:password.</summary>
     private static bool IsUser(string name) => Normalize(name).EndsWith("-user", StringComparison.Ordinal);
 
     private static string Normalize(string name) => name.TrimStart('-').Replace('_', '-').ToLowerInvariant();

@@ -3,7 +3,8 @@ using System.Globalization;
 namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>
-/// Formats numbers like Prometheus' Go library: in the shortest form, with an exponent from 10⁶ on (1.048576e+06).
+/// Formats numbers like Prometheus' Go library: in the shortest form, with an exponent if the magnitude is at least 10⁶
+/// (1.048576e+06) or below 10⁻⁴.
 /// </summary>
 internal static class GoFloat
 {
