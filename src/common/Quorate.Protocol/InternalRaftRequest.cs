@@ -3,8 +3,8 @@ namespace Quorate.Protocol;
 public sealed partial class InternalRaftRequest
 {
     /// <summary>
-    /// Whether the proposer reads the key-value pairs of the response itself, after the request is applied. This is not a part of
-    /// the log entry.
+    /// Whether applying the request may return a <c>LazyResponse</c>, whose key-value pairs the caller reads afterwards, so that
+    /// the applier need not read them. This is not a part of the log entry.
     /// </summary>
     internal bool AcceptsLazyResponse { get; init; }
 }

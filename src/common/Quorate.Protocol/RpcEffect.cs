@@ -5,16 +5,18 @@ internal enum RpcEffect
 {
     Read,
 
-    /// <summary>It reads the whole database, which is audited like administration.</summary>
+    /// <summary>
+    /// The method sends a snapshot of the whole database. It changes nothing, but is audited like administration.
+    /// </summary>
     Copy,
 
-    /// <summary>It changes keys or leases.</summary>
+    /// <summary>The method changes keys or leases.</summary>
     Write,
 
-    /// <summary>It reads or writes, depending on its request and its comparisons.</summary>
+    /// <summary>The method reads or writes, depending on its request and its comparisons.</summary>
     Transaction,
 
-    /// <summary>It extends a lease, which is too frequent to audit.</summary>
+    /// <summary>The method renews a lease, which is too frequent to audit.</summary>
     Renewal,
 
     Login,

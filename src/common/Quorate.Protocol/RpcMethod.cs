@@ -3,8 +3,8 @@ using Google.Protobuf.Reflection;
 namespace Quorate.Protocol;
 
 /// <summary>
-/// The table of the methods of the client API, for the rules of calls, the JSON gateway, the records and the console. A member
-/// cannot serve a method that is missing here.
+/// A method of the client API, with the properties that admission checks, the JSON gateway, call recording and the console need.
+/// A member cannot serve a method that is missing from <c>All</c>.
 /// </summary>
 /// <param name="Paths">Its HTTP paths (spec 01 §2); none if it cannot be called with JSON.</param>
 internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Right, params string[] Paths)
@@ -87,8 +87,8 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/quoratepb.Limits/LimitList", RpcEffect.Read, RpcRight.User, "/v3/limit/list") { CatchesUp = true },
         new("/quoratepb.Contacts/ContactList", RpcEffect.Read, RpcRight.Login) { OnLearners = true },
 
-        // SpareOffer counts as a read, so that it is not audited: spares call it every few seconds, and the changes of membership
-        // that follow from it are recorded by themselves.
+        // SpareOffer counts as a read, so that it is not audited: spares (standby processes that can replace a voter) call it
+        // every few seconds, and the changes of membership that follow from it are recorded by themselves.
         new("/quoratepb.Contacts/SpareOffer", RpcEffect.Read, RpcRight.Root),
         new("/quoratepb.Contacts/Drain", RpcEffect.Admin, RpcRight.Root),
         new("/grpc.health.v1.Health/Check", RpcEffect.Read, RpcRight.Anyone) { Inspects = true },
@@ -114,15 +114,20 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
     /// </summary>
     public bool Inspects { get; private init; }
 
-    /// <summary>Whether the member applies all acknowledged writes before it checks the caller and runs the handler.</summary>
+    /// <summary>
+    /// Whether the member first waits until it has applied all acknowledged writes, as for a linearizable read, before it checks
+    /// the caller and runs the handler.
+    /// </summary>
     public bool CatchesUp { get; private init; }
 
-    /// <summary>Whether it is a stream that may last for days.</summary>
+    /// <summary>Whether the method is a stream that may last for days.</summary>
     public bool IsLongLivedStream { get; private init; }
 
-    /// <summary>Whether it waits for a lock or an election.</summary>
+    /// <summary>Whether a call waits until it gets a lock or wins an election.</summary>
     public bool WaitsForOthers { get; private init; }
 
-    /// <summary>Whether calls last until the client or another call ends them.</summary>
+    /// <summary>
+    /// Whether a call can last indefinitely, because it is a long-lived stream or waits for a lock or an election.
+    /// </summary>
     public bool IsLongLived => IsLongLivedStream || WaitsForOthers;
 }

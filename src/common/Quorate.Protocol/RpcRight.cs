@@ -3,10 +3,13 @@ namespace Quorate.Protocol;
 /// <summary>Who may call a method while authentication is on (spec 03 §6.7). Its handler may demand more.</summary>
 internal enum RpcRight
 {
-    /// <summary>A user with the root role, whose token is current.</summary>
+    /// <summary>A user with the root role, whose token is current in the sense of <c>User</c>.</summary>
     Root,
 
-    /// <summary>An existing user whose token is current. A JWT stops being current as soon as any user or role changes.</summary>
+    /// <summary>
+    /// An existing user whose token is current. A token from before the last change of any user or role is outdated, unless the
+    /// member knows that its user has kept the password and all permissions since.
+    /// </summary>
     User,
 
     /// <summary>
@@ -16,8 +19,8 @@ internal enum RpcRight
     Login,
 
     /// <summary>
-    /// It depends on the keys, users or roles that each request names. They are checked together with the token, when the request
-    /// is read or applied.
+    /// The right depends on the keys, users or roles that each request names. So it is not checked when the call arrives, but
+    /// together with the token when the request is served or applied.
     /// </summary>
     PerRequest,
 

@@ -5,8 +5,11 @@ using System.Text.Json;
 namespace Quorate.Protocol;
 
 /// <summary>What a member that was started with --join and without data says about itself.</summary>
-/// <param name="Run">A random text that is new at each start.</param>
-/// <param name="Obstacle">Why no cluster may be founded with this member now; null if it is empty and knows no cluster.</param>
+/// <param name="Run">
+/// A random token that is new at each start, so that a request to found a cluster is refused if it was meant for an earlier
+/// process.
+/// </param>
+/// <param name="Obstacle">Why no cluster may be founded with this member now; null if nothing prevents that.</param>
 internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<string> JoinUrls, bool StaysLearner,
     string? Obstacle)
 {
@@ -24,12 +27,14 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     public string? Problem { get; init; }
 
     /// <summary>
-    /// Describes other data that the member has and that a new cluster would fence off, and the remedy; null if there is none.
-    /// Unlike an <c>Obstacle</c>, such data does not prevent a recovery.
+    /// Describes data in sibling directories of the member's data directory, which a new cluster would fence off (bar from use),
+    /// and the remedy; null if there is none. Unlike an <c>Obstacle</c>, such data does not prevent a recovery.
     /// </summary>
     public string? OtherData { get; init; }
 
-    /// <summary>Returns null if the text is not the result of <see cref="ToJson"/>.</summary>
+    /// <summary>
+    /// Parses the output of <see cref="ToJson"/>. Returns null if the text is malformed or lacks a required field.
+    /// </summary>
     public static WaitingMember? FromJson(string json)
     {
         try

@@ -78,7 +78,8 @@ internal sealed class ClientEndpoint
             throw Invalid(text, "it has more than one colon; it must be host:port, with an IPv6 address in brackets");
         }
 
-        // A URL may have an empty port (RFC 3986 §3.2.3).
+        // Without a scheme (colon is -1), a missing port means 2379. A URL may have no port or an empty one (RFC 3986 §3.2.3),
+        // and then gets that of its scheme.
         port ??= colon < 0 ? DefaultPort : "";
         if ((colon < 0 || port.Length > 0) && !ushort.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out _))
         {
@@ -118,14 +119,19 @@ internal sealed class ClientEndpoint
         && IPAddress.TryParse(text, out IPAddress? address) && address.AddressFamily == AddressFamily.InterNetworkV6;
 
     /// <summary>Whether connections use TLS.</summary>
-    /// <param name="hasTlsOptions">The client has TLS options. That decides for host:port and for unix: endpoints.</param>
+    /// <param name="hasTlsOptions">
+    /// Whether the client has TLS options. If so, endpoints without a scheme and unix: endpoints use TLS too.
+    /// </param>
     public bool UsesTls(bool hasTlsOptions) => Scheme is "https" or "unixs" || (hasTlsOptions && Scheme != "http");
 
     /// <summary>Returns the base URL of HTTP requests.</summary>
     /// <inheritdoc cref="UsesTls" path="/param"/>
     public Uri ToUri(bool hasTlsOptions) => new($"{(UsesTls(hasTlsOptions) ? "https" : "http")}://{Authority}");
 
-    /// <summary>Returns the endpoint as it was typed, completed so that it is unambiguous.</summary>
+    /// <summary>
+    /// Returns the endpoint as it was typed, but with the scheme in lower case, an IPv6 address in brackets, and any default host
+    /// or port 2379 filled in.
+    /// </summary>
     public override string ToString() => _text;
 
     private static ClientEndpoint ParseSocket(string scheme, string rest)
@@ -156,7 +162,8 @@ internal sealed class ClientEndpoint
             return (authority, null);
         }
 
-        // The last part of an IPv6 address without brackets counts as the port if it has at least four digits.
+        // An IPv6 address without brackets is ambiguous. Its last part counts as the port if that is a decimal number of at least
+        // 1000, and the rest is still an IPv6 address.
         string host = authority[..last], port = authority[(last + 1)..];
         bool hasPort = !IsIPv6(authority) || (IsIPv6(host)
             && int.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out int number)

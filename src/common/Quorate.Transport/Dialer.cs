@@ -5,8 +5,8 @@ using Quorate.Transport.NameResolution;
 namespace Quorate.Transport;
 
 /// <summary>
-/// Opens every outgoing connection. It resolves a name at each dial and races its addresses (RFC 8305): the next one is tried as
-/// soon as an attempt fails or has taken <see cref="AttemptDelay"/>, and the first connection wins.
+/// Opens outgoing connections over TCP or Unix sockets. It resolves a name at each dial and races its addresses (RFC 8305): the
+/// next one is tried as soon as an attempt fails or has taken <see cref="AttemptDelay"/>, and the first connection wins.
 /// </summary>
 internal sealed record Dialer
 {
@@ -18,7 +18,7 @@ internal sealed record Dialer
     /// <summary>Sets up each TCP socket before it connects. If it throws, that attempt fails.</summary>
     public Action<Socket>? Prepare { get; init; }
 
-    /// <summary>Makes one attempt. If that fails or is cancelled, the dialer closes the socket.</summary>
+    /// <summary>Connects a socket to one address. If that fails or is cancelled, the dialer closes the socket.</summary>
     public Func<Socket, EndPoint, CancellationToken, Task> Attempt { get; init; } =
         static (socket, place, cancellation) => socket.ConnectAsync(place, cancellation).AsTask();
 
@@ -54,8 +54,9 @@ internal sealed record Dialer
         [.. Interleave(addresses.SelectMany(Destinations)).Select(address => new IPEndPoint(address, port))];
 
     /// <summary>
-    /// Replaces a wildcard address such as 0.0.0.0 by the loopback address. People often dial the address that a server listens
-    /// on. Linux takes it for this host, but Windows does not.
+    /// Returns the addresses to dial for an address. An IPv4-mapped one becomes plain IPv4. A wildcard such as 0.0.0.0 becomes
+    /// loopback: people often dial the address that a server listens on, and Linux takes a wildcard for this host, but Windows
+    /// does not.
     /// </summary>
     private static IPAddress[] Destinations(IPAddress address) => address switch
     {

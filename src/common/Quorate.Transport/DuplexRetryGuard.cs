@@ -3,8 +3,9 @@ using System.Net;
 namespace Quorate.Transport;
 
 /// <summary>
-/// Makes a duplex call fail if the server refuses its stream, so that the caller opens a new one. .NET's HTTP client would repeat
-/// the request by itself, but gRPC's client keeps writing to the first stream. The call would then hang.
+/// Makes a Watch or LeaseKeepAlive call, which streams in both directions, fail if the server refuses its stream, so that the
+/// caller opens a new one. .NET's HTTP client would repeat the request by itself, but gRPC's client keeps writing to the first
+/// stream. The call would then hang. So the request's content is wrapped to fail when it is sent a second time.
 /// </summary>
 /// <remarks>Streams are refused by a server that stops, and on a new connection beyond --max-concurrent-streams.</remarks>
 internal sealed class DuplexRetryGuard(HttpMessageHandler inner) : DelegatingHandler(inner)

@@ -25,7 +25,7 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
         },
     };
 
-    /// <summary>Creates an HTTP handler that connects to one place, whatever the URL of a request is.</summary>
+    /// <summary>Creates an HTTP handler that always connects to the same address, whatever the URL of a request is.</summary>
     /// <param name="place">An IP address, a Unix socket, or a host name, which may be behind a web proxy.</param>
     /// <param name="host">The name that the server's certificate must contain.</param>
     public SocketsHttpHandler CreateHandler(EndPoint place, string host) => new()
@@ -48,7 +48,10 @@ internal sealed class HttpConnector(TlsClient tls, WebProxies? proxies)
             : await tls.ConnectAsync(connection, host, cancellation,
                 request.Version.Major >= 2 ? SslApplicationProtocol.Http2 : SslApplicationProtocol.Http11).ConfigureAwait(false);
 
-    /// <summary>Connects without TLS, through the web proxy of the place if it has one.</summary>
+    /// <summary>
+    /// Connects to a server without a TLS handshake. A <c>DnsEndPoint</c> is reached through a tunnel if a web proxy applies to
+    /// it.
+    /// </summary>
     /// <param name="wrap">Creates the stream that owns the socket; null for a plain one.</param>
     public static async Task<Stream> OpenAsync(EndPoint place, WebProxies? proxies, Func<Socket, Stream>? wrap,
         CancellationToken cancellation)

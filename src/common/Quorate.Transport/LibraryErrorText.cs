@@ -12,8 +12,8 @@ internal static class LibraryErrorText
         Says(error.GetBaseException(), "frame size") ? "tls: first record does not look like a TLS handshake" : null;
 
     /// <summary>
-    /// Explains a connection that was closed before the first HTTP/2 frame. A member does that if it expects TLS, or refuses the
-    /// client's certificate.
+    /// Explains a connection that was closed before the first HTTP/2 frame. A member closes it like this if it expects TLS, or
+    /// refuses the client's certificate.
     /// </summary>
     public static string? OfHttp2Connection(Exception error) =>
         (error is ObjectDisposedException && Says(error, "Ssl"))

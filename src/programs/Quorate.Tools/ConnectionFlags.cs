@@ -10,7 +10,7 @@ namespace Quorate.Tools;
 
 /// <summary>The flags with which etcdctl and etcdutl reach a cluster (spec 07 §2).</summary>
 /// <param name="askPassword">Supplies the password of a user that was given without one. It is called at most once.</param>
-/// <param name="credentials">By default, <see cref="Own"/>.</param>
+/// <param name="credentials">The flags from which the TLS files and the user are read; null for <see cref="Own"/>.</param>
 internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<string> askPassword,
     CredentialFlags? credentials = null)
 {
@@ -59,7 +59,10 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// <summary>The flags that name files with certificates and keys.</summary>
     public static readonly IReadOnlyList<FlagSet.Flag> TlsFiles = [ProfileFile, SecretFile, CaCert, Cert, Key];
 
-    /// <summary>The flags that Go's etcdctl does not have. On the command line, they override their variables.</summary>
+    /// <summary>
+    /// The flags that Go's etcdctl does not have. If one is given both on the command line and by its ETCDCTL_ variable, the
+    /// command line wins.
+    /// </summary>
     public static readonly IReadOnlyList<FlagSet.Flag> OnlyInQuorate = [ProfileFile, SecretFile];
 
     private readonly CredentialFlags _names = credentials ?? Own;
@@ -82,8 +85,8 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         field ??= flags.Get(_names.Profile) is { Length: > 0 } path ? ReadFiles(() => new ClientProfile(path)) : null;
 
     /// <summary>
-    /// The profile, for a caller that uses its certificate. Unlike a caller that needs only its endpoints, it causes a warning if
-    /// that certificate expires soon.
+    /// The profile, for code that uses its certificate. Unlike <c>Profile</c>, the first use prints a warning if that certificate
+    /// has expired or expires soon.
     /// </summary>
     private ClientProfile? Credentials => field ??= Profile is { } profile ? WarnOfExpiry(profile) : null;
 
@@ -101,7 +104,10 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// <summary>Returns the environment variable of a flag.</summary>
     public static string Variable(string flag) => "ETCDCTL_" + flag.ToUpperInvariant().Replace('-', '_');
 
-    /// <summary>Returns the endpoints from the DNS records of --discovery-srv; without these, those of --endpoints.</summary>
+    /// <summary>
+    /// Returns the endpoints from the DNS records of --discovery-srv; <see cref="Endpoints"/> if that flag is not given, or
+    /// yields no usable endpoint.
+    /// </summary>
     /// <exception cref="CommandException">An endpoint is invalid, or the domain has no records.</exception>
     public async Task<IReadOnlyList<string>> FindEndpointsAsync()
     {
@@ -207,7 +213,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         var found = new List<string>();
         foreach (SrvMemberAddress target in targets)
         {
-            // As in the original etcdctl, the name ends with a dot, which marks it as complete.
+            // As in Go's etcdctl, the host name gets a final dot, so that the resolver appends no search domain.
             string endpoint = (target with { Host = $"{target.Host}." }).Url;
             if (flags.Get(InsecureDiscovery) || target.IsSecure)
             {

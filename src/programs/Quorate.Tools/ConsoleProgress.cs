@@ -27,7 +27,9 @@ internal sealed class ConsoleProgress : IDisposable
         _timer = new Timer(_ => Draw(), null, interval, interval);
     }
 
-    /// <summary>What a terminal shows before the progress, and also while there is no work.</summary>
+    /// <summary>
+    /// A text that a terminal shows at the start of the progress line, even while there is no work. It is never logged.
+    /// </summary>
     public string Status { get; set; } = "";
 
     /// <summary>

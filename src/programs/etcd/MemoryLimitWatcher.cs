@@ -2,7 +2,9 @@ using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Etcd;
 
-/// <summary>Tells the runtime when the memory limit of the container changes. By itself it reads the limit only once.</summary>
+/// <summary>
+/// Tells the runtime when the memory limit of the container changes. By itself the runtime reads the limit only once.
+/// </summary>
 internal static class MemoryLimitWatcher
 {
     private const string Root = "/sys/fs/cgroup";
@@ -33,7 +35,7 @@ internal static class MemoryLimitWatcher
         }
         catch (InvalidOperationException)
         {
-            // The heap is still larger than the new limit allows.
+            // The heap is still larger than the new limit allows. The caller tries again at its next check.
             return false;
         }
     }
@@ -43,7 +45,8 @@ internal static class MemoryLimitWatcher
     {
         try
         {
-            // In a container, the process's own group is often mounted as the root.
+            // In a container, the process's own group is often mounted as the root. So the empty path is tried too, besides the
+            // groups that /proc/self/cgroup names.
             return string.Concat(File.ReadAllLines("/proc/self/cgroup").Select(line => line.Split(':', 3)[^1])
                 .Append("").Distinct()
                 .SelectMany(group => (string[])[$"{Root}{group}/memory.max", $"{Root}/memory{group}/memory.limit_in_bytes"])

@@ -5,7 +5,8 @@ using Quorate.Diagnostics.Metrics;
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>
-/// Counts values by ranges. Thread-safe: each count is updated atomically, without a lock. Updates allocate nothing.
+/// Counts observed values in buckets. The bounds are the buckets' inclusive upper limits in ascending order, and one more bucket
+/// takes all larger values. Thread-safe: each count is updated atomically, without a lock. Updates allocate nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Histogram(double[] bounds) : IMetric
@@ -78,7 +79,7 @@ public sealed class Histogram(double[] bounds) : IMetric
         text.Line(name, "_count", labels, count);
     }
 
-    /// <summary>Appends the bound as the last label, as Prometheus' library does.</summary>
+    /// <summary>Appends a bucket's upper bound as the label "le". It comes last, as in Prometheus' client library.</summary>
     private static string With(string labels, string bound) =>
         labels.Length == 0 ? $"le=\"{bound}\"" : $"{labels},le=\"{bound}\"";
 }

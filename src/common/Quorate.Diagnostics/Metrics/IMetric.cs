@@ -6,6 +6,6 @@ namespace Quorate.Server.Operations.Metrics;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IMetric
 {
-    /// <summary>Writes its lines in Prometheus' text format.</summary>
+    /// <summary>Writes the lines of this series in Prometheus' text format.</summary>
     void Write(MetricText text, string name, string labels);
 }

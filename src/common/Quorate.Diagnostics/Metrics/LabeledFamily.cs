@@ -5,8 +5,8 @@ using Quorate.Diagnostics.Metrics;
 namespace Quorate.Server.Operations.Metrics;
 
 /// <summary>
-/// The time series of one metric, which differ in their labels. A series exists from its first use on. Label names are sorted,
-/// and values have the same order.
+/// The time series of one metric, which differ in their labels. A series exists from its first use on. Labels are printed in the
+/// order of their names in the constructor, and their values must be given in that order.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class LabeledFamily<TMetric>(string name, string help, MetricKind kind, string[] labelNames, Func<TMetric> create)
@@ -17,7 +17,10 @@ public sealed class LabeledFamily<TMetric>(string name, string help, MetricKind 
 
     public IEnumerable<TMetric> Series => _series.Values.Select(series => series.Metric);
 
-    /// <summary>Returns the series for these label values. Code that counts often should keep the result.</summary>
+    /// <summary>
+    /// Returns the series for these label values, and creates it if necessary. Each call formats the labels, so code that counts
+    /// often should keep the result.
+    /// </summary>
     public TMetric With(params ReadOnlySpan<string> values)
     {
         string labels = Labels.Text(Name, labelNames, values);

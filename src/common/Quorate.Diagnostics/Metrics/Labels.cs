@@ -2,7 +2,7 @@ using System.Text;
 
 namespace Quorate.Diagnostics.Metrics;
 
-/// <summary>Formats labels as they appear between the braces.</summary>
+/// <summary>Formats the labels of a series as they appear between the braces in Prometheus' text format: a="1",b="2".</summary>
 internal static class Labels
 {
     public static string Text(string family, string[] names, ReadOnlySpan<string> values)

@@ -2,7 +2,7 @@ using System.ComponentModel;
 
 namespace Quorate.Server.Operations.Metrics;
 
-/// <summary>The type that a metric announces.</summary>
+/// <summary>The type of a metric, as its "# TYPE" line in Prometheus' text format states it.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum MetricKind
 {

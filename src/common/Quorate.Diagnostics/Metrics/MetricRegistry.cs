@@ -12,8 +12,9 @@ public sealed class MetricRegistry
     private readonly SortedDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);
 
     /// <summary>
-    /// Says whether a series is no longer needed, given the name and the value of one of its labels. Such a series is dropped
-    /// when the metrics are written. Families whose series a function returns are not affected.
+    /// Says whether a series is no longer needed, given the name and the value of one of its labels, and the series itself. Such
+    /// a series is dropped when the metrics are written. Metrics whose labels and values come from a callback store no series,
+    /// and are not affected.
     /// </summary>
     internal Func<string, string, IMetric, bool>? IsObsolete { get; init; }
 

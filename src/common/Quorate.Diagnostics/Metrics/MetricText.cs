@@ -24,7 +24,10 @@ public sealed class MetricText(IBufferWriter<byte> output)
     public void Line(string name, string suffix, string labels, double value) =>
         Line(name, suffix, labels, GoFloat.Format(value));
 
-    /// <summary>Writes a value. Bucket counts are printed as whole numbers, without an exponent.</summary>
+    /// <summary>
+    /// Writes a line with an integer. Only a histogram's counts have a suffix (_bucket or _count), and they are printed with all
+    /// digits. Without a suffix the value is a counter's, which is formatted like a Go float and may get an exponent.
+    /// </summary>
     public void Line(string name, string suffix, string labels, long value) => Line(name, suffix, labels,
         suffix.Length > 0 ? value.ToString(CultureInfo.InvariantCulture) : GoFloat.Format(value));
 

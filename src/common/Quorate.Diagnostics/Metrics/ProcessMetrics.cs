@@ -30,7 +30,7 @@ internal static class ProcessMetrics
         registry.Gauge("os_fd_limit", "Maximum number of open files.", FileLimit);
     }
 
-    /// <summary>Returns how many files the process may have open; -1 if there is no limit.</summary>
+    /// <summary>Returns how many files the process may have open; -1 if there is no limit, or no /proc to read it from.</summary>
     public static double FileLimit() => Limit("Max open files");
 
     public static double OpenFiles()
@@ -52,7 +52,7 @@ internal static class ProcessMetrics
 
     /// <summary>
     /// Reads a number from the section IpExt of /proc/self/net/netstat, which has the names on one line and the values on the
-    /// next.
+    /// next. Returns 0 if the file or the name is missing.
     /// </summary>
     private static double NetworkBytes(string name)
     {
@@ -70,7 +70,9 @@ internal static class ProcessMetrics
         return what(process);
     };
 
-    /// <summary>Returns a soft limit of the process, by its name in /proc/self/limits.</summary>
+    /// <summary>
+    /// Returns a soft limit of the process, by its name in /proc/self/limits; -1 if it is unlimited or unknown.
+    /// </summary>
     private static double Limit(string name)
     {
         if (!File.Exists("/proc/self/limits"))

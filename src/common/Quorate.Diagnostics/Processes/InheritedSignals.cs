@@ -19,12 +19,16 @@ internal static partial class InheritedSignals
     /// <summary>Room for a struct sigaction on any system. Its first word is the handler.</summary>
     private const int ActionWords = 64;
 
-    /// <summary>The runtime's action for SIGINT, and the registration that keeps it valid.</summary>
+    /// <summary>
+    /// The action that .NET installed for SIGINT, saved for <c>EnableInterrupt</c>, and a registration that keeps .NET's handler
+    /// in use. Null unless the process was started with SIGINT ignored.
+    /// </summary>
     private static (nint[] Action, PosixSignalRegistration Registration)? s_interrupt;
 
     /// <summary>
-    /// Resets an ignored SIGTERM, and lets .NET install its handler for an ignored SIGINT, which is saved for later. It must be
-    /// called before any use of the console or of signals, because .NET looks at the inherited actions only once.
+    /// Resets an ignored SIGTERM to its default action. If SIGINT is ignored, lets .NET install its handler, saves that handler
+    /// for <c>EnableInterrupt</c>, and ignores the signal again. This must be called before any use of the console or of signals,
+    /// because .NET looks at the inherited actions only once.
     /// </summary>
     public static void Prepare()
     {
@@ -42,7 +46,10 @@ internal static partial class InheritedSignals
         }
     }
 
-    /// <summary>Delivers SIGINT to the program's handlers from now on.</summary>
+    /// <summary>
+    /// If the process was started with SIGINT ignored, restores the handler that <c>Prepare</c> has saved, so that the signal
+    /// reaches the program from now on.
+    /// </summary>
     public static void EnableInterrupt()
     {
         if (s_interrupt is { } saved)

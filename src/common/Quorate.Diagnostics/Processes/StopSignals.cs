@@ -33,7 +33,8 @@ internal sealed class StopSignals : IDisposable
 
     public void Dispose()
     {
-        // On Windows, removing a handler waits until a running one returns. HandleLastEvent never does, so that would hang.
+        // On Windows, removing a handler waits until a running one returns. HandleLastEvent may block until the process ends, so
+        // once it has been called, the handlers stay registered.
         if (!_isBlockingHandler)
         {
             _registrations.ForEach(registration => registration.Dispose());
@@ -49,8 +50,8 @@ internal sealed class StopSignals : IDisposable
     }
 
     /// <summary>
-    /// Handles an event after which Windows ends the process as soon as this handler returns, or at the latest after a few
-    /// seconds. So it blocks, to give the program that time for an orderly stop.
+    /// Handles the closing of the console or a shutdown. Windows ends the process as soon as this handler returns, or at the
+    /// latest after a few seconds. So if the program wants to stop by itself, this blocks to give it that time.
     /// </summary>
     private void HandleLastEvent(PosixSignalContext context)
     {

@@ -21,7 +21,10 @@ internal static unsafe partial class WindowsService
     /// <summary>Cancelled when the service is asked to stop, or Windows shuts down.</summary>
     public static CancellationToken Stopping => s_stopping.Token;
 
-    /// <summary>Runs a program and returns its exit code. The service counts as running at once, even without a quorum.</summary>
+    /// <summary>
+    /// Runs a program and returns its exit code. If the process is a service, it is reported as running at once, without waiting
+    /// for the program to become ready, and as stopped when the program returns.
+    /// </summary>
     public static int Run(Func<int> program)
     {
         new Thread(Dispatch) { Name = "service", IsBackground = true }.Start();
@@ -33,7 +36,8 @@ internal static unsafe partial class WindowsService
 
     private static void Dispatch()
     {
-        // The table has one service and ends with two null pointers. The call fails at once if the process is no service.
+        // The table has one entry, a name and a start function, and ends with two null pointers. The dispatcher returns when the
+        // service has stopped, or fails at once if the process is no service.
         fixed (char* name = "")
         {
             nint* table = stackalloc nint[] { (nint)name, (nint)(delegate* unmanaged<int, nint, void>)&Start, 0, 0 };
@@ -73,7 +77,8 @@ internal static unsafe partial class WindowsService
         {
             if (s_service != 0)
             {
-                // The structure SERVICE_STATUS.
+                // The fields of SERVICE_STATUS: service type, state, accepted controls, Windows' exit code, the service's own
+                // exit code, checkpoint, and the expected wait in milliseconds.
                 int* status = stackalloc int[]
                 {
                     OwnProcess, state, state == Running ? AcceptsStopAndShutdown : 0, code == 0 ? 0 : OwnErrorCode, code, 0,

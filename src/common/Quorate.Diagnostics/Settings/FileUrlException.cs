@@ -1,6 +1,7 @@
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// A malformed URL in a configuration file. It is the only error that is reported without a log line (spec 06 §3.2).
+/// A malformed URL in a configuration file. As in etcd, the server prints it to standard error as plain text and not as a log
+/// line, and exits with code 1 (spec 06 §3.2).
 /// </summary>
 public sealed class FileUrlException(string key, string fault) : Exception($"unexpected error setting up {key}: {fault}");

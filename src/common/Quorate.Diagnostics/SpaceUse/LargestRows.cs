@@ -2,14 +2,17 @@ using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.Diagnostics.SpaceUse;
 
-/// <summary>Keeps the largest of the rows that it is offered. Among equal ones, the first wins.</summary>
+/// <summary>
+/// Keeps the rows with the most bytes among those that it is offered, up to a limit. A row is a key or a prefix in a report of
+/// space use. Among rows of equal size, those with earlier keys are kept.
+/// </summary>
 internal sealed class LargestRows(int limit)
 {
     private readonly PriorityQueue<Entry, Entry> _smallestFirst = new(Comparer<Entry>.Create(Compare));
 
     /// <param name="start">
-    /// The total size of all keys that sort before the row's first key. Together with the row's own size it forms an interval,
-    /// which orders the rows and shows how they nest.
+    /// The total bytes of all counted keys that sort before the row's first key. The row covers the interval from there to that
+    /// number plus its own bytes, so one prefix lies inside another exactly if its interval does.
     /// </param>
     public void Offer(ReadOnlySpan<byte> name, SpaceTotals size, long start)
     {
@@ -27,7 +30,10 @@ internal sealed class LargestRows(int limit)
         _smallestFirst.Enqueue(entry, entry);
     }
 
-    /// <summary>Returns the rows with their levels. Each is followed by those inside it, largest first.</summary>
+    /// <summary>
+    /// Returns the kept rows in tree order: each is followed by the rows inside it, and siblings come largest first. A row's
+    /// <c>Level</c> is set to the number of kept rows that contain it.
+    /// </summary>
     public List<SpaceRow> ToTree()
     {
         List<Entry> outermost = [];

@@ -5,7 +5,8 @@ namespace Quorate.Diagnostics.SpaceUse;
 
 /// <summary>
 /// Finds the largest prefixes and keys. The keys arrive in order, so the sum of a prefix is final as soon as a key without that
-/// prefix arrives. The result is therefore exact, although only the last key and the rows to return are kept in memory.
+/// prefix arrives. The result is therefore exact, although only the last key, its prefixes and the rows to return are kept in
+/// memory.
 /// </summary>
 internal sealed class SpaceTally
 {
@@ -21,7 +22,8 @@ internal sealed class SpaceTally
     private readonly LargestRows _keys;
 
     /// <summary>
-    /// A stack of the last key's prefixes, each with the value that the running total had before its first key.
+    /// A stack of the last key's prefixes that end in a separator, shortest first. Each has its length in bytes, and the value of
+    /// <c>_total</c> before its first key, so that its size is the difference.
     /// </summary>
     private readonly (int Length, SpaceTotals Before)[] _open;
     private int _openCount;
@@ -58,7 +60,10 @@ internal sealed class SpaceTally
 
     public static int LimitOf(SpaceRequest request) => request.Limit == 0 ? DefaultLimit : (int)request.Limit;
 
-    /// <summary>Counts a key with all its revisions. It must have the request's prefix, and be greater than the last.</summary>
+    /// <summary>
+    /// Counts a key, given the size of all its revisions. The key must have the request's prefix, and sort after the key of the
+    /// previous call.
+    /// </summary>
     public void Add(ReadOnlyMemory<byte> key, SpaceTotals size)
     {
         ClosePrefixesLongerThan(key.Span.CommonPrefixLength(_lastKey.Span));
@@ -68,7 +73,7 @@ internal sealed class SpaceTally
         _total += size;
     }
 
-    /// <summary>Returns a response with the rows. Call it once, after the last key.</summary>
+    /// <summary>Returns the total, the largest prefixes and the largest keys. Call it once, after the last key.</summary>
     public SpaceResponse Finish()
     {
         ClosePrefixesLongerThan(0);
@@ -88,8 +93,8 @@ internal sealed class SpaceTally
             (int length, SpaceTotals before) = _open[--_openCount];
             SpaceTotals size = _total - before;
 
-            // List a prefix only if it is larger than the longer prefix inside it. Otherwise both rows would describe the same
-            // keys.
+            // List a prefix only if it is larger than the longer prefix inside it. If their sizes are equal, both rows would
+            // describe the same keys.
             if (size.Bytes > childBytes)
             {
                 _prefixes.Offer(_lastKey.Span[..length], size, before.Bytes);

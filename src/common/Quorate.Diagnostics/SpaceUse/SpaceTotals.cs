@@ -3,7 +3,10 @@ using Quorate.Protocol.SpaceUse;
 
 namespace Quorate.Diagnostics.SpaceUse;
 
-/// <summary>The figures of a <see cref="SpaceRow"/>, for adding up.</summary>
+/// <summary>
+/// The counts and sizes of a <see cref="SpaceRow"/>, as a value that can be added and subtracted. Live bytes are those of the
+/// keys' current revisions; history is all their other revisions.
+/// </summary>
 internal readonly record struct SpaceTotals(long Keys, long LiveBytes, long HistoryRevisions, long HistoryBytes)
 {
     /// <summary>The estimated bytes that the database needs for a revision besides its key and value.</summary>

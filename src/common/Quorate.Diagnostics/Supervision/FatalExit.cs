@@ -3,7 +3,10 @@ using System.Text;
 
 namespace Quorate.Diagnostics.Supervision;
 
-/// <summary>Writes a line to standard error and ends the process. On Unix it neither allocates nor blocks.</summary>
+/// <summary>
+/// Writes a line to standard error and ends the process. On Unix, once <c>Prepare</c> has run, it allocates nothing, and leaves
+/// the line out if writing it would block.
+/// </summary>
 internal static unsafe partial class FatalExit
 {
     public const string Message = "the process cannot continue";

@@ -10,8 +10,8 @@ namespace Quorate.Diagnostics.Supervision;
 internal sealed class FullHeapDetector
 {
     /// <summary>
-    /// The number of full collections in a row after which the heap counts as full. A few long ones may only mean a large heap,
-    /// or a busy or suspended host.
+    /// The least number of full collections, since the process last did useful work, for the heap to count as full. They must
+    /// also span <c>s_patience</c>. A few long ones may only mean a large heap, or a busy or suspended host.
     /// </summary>
     private const int FutileCollections = 15;
 

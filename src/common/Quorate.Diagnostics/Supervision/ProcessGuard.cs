@@ -39,7 +39,7 @@ internal sealed class ProcessGuard
 
     private ProcessGuard(EtcdLog log) => _log = log;
 
-    /// <summary>Whether the process is one of our executables.</summary>
+    /// <summary>Whether the process is one of Quorate's own executables, and not an application that embeds a member.</summary>
     public static bool OwnsProcess { get; set; }
 
     /// <summary>The guard of this process; null unless a long-running command of our executables has started one.</summary>
@@ -64,7 +64,8 @@ internal sealed class ProcessGuard
     }
 
     /// <summary>
-    /// Starts the deadline for the orderly stop after a failure. If the process is still running then, the guard ends it.
+    /// Starts the deadline for the orderly stop after a task has failed. If the process is still running after <c>StopTicks</c>
+    /// and <c>Resume</c> was not called, the guard ends it with a line that names the task.
     /// </summary>
     public void ExpectExit(string task)
     {
@@ -73,11 +74,12 @@ internal sealed class ProcessGuard
     }
 
     /// <summary>
-    /// Cancels that deadline, because the failed member has stopped and the process goes on to start another one.
+    /// Cancels any deadline of <c>ExpectExit</c>. It is called when a member starts, because a process may go on with a new
+    /// member after a failed one has stopped.
     /// </summary>
     public void Resume() => Volatile.Write(ref _stopDeadline, int.MaxValue);
 
-    /// <summary>Logs the error and ends the process. It never returns.</summary>
+    /// <summary>Logs the error and ends the process. It never returns: if another thread is already exiting, it blocks.</summary>
     public void Exit(string task, Exception error)
     {
         if (Interlocked.CompareExchange(ref _exitDeadline, Volatile.Read(ref _ticks) + LogTicks, int.MaxValue) != int.MaxValue)
@@ -88,7 +90,8 @@ internal sealed class ProcessGuard
         (_task, _isOutOfMemory) = (task, error is OutOfMemoryException);
         try
         {
-            // .NET reports a refused thread as a lack of memory too.
+            // .NET also throws OutOfMemoryException if the system refuses a thread. So try to start one, to find out which remedy
+            // to advise.
             (string, object?)[] cause = error switch
             {
                 OutOfMemoryException or ThreadStartException when !ThreadPoolLimit.CanStart(1) =>
@@ -112,7 +115,7 @@ internal sealed class ProcessGuard
 
     /// <summary>
     /// The guard's thread, which ends the process when a deadline has passed or the heap stays full. It must neither allocate nor
-    /// wait for another thread, because it has to work when those are stuck.
+    /// wait for another thread, because it has to work when memory has run out or other threads are stuck.
     /// </summary>
     private void Watch()
     {

@@ -5,8 +5,9 @@ using Quorate.Server.Operations.Metrics;
 namespace Quorate.Diagnostics.Supervision;
 
 /// <summary>
-/// Observes every task that nobody awaits, so that none dies unnoticed. The failure of an essential task ends the member, the
-/// proxy or the backup that owns the supervisor. Any other failure is logged and counted, and a loop starts again. Thread-safe.
+/// Observes background tasks that nobody awaits, so that none dies unnoticed. The failure of an essential task ends the member,
+/// the proxy or the backup that owns the supervisor. Any other failure is logged and counted, and a loop that was started with
+/// <c>Run</c> is restarted. Thread-safe.
 /// </summary>
 internal sealed class Supervisor
 {
@@ -23,8 +24,8 @@ internal sealed class Supervisor
     private readonly TimeProvider _time;
 
     /// <summary>
-    /// A timer that repeats the notification of the owner if that failed for lack of memory. It is created in advance, because
-    /// there would be no memory for it then.
+    /// A timer that calls the action of <c>EndWith</c> again if that has thrown, as it may for lack of memory. The timer is
+    /// created in advance, because there might be no memory for it then.
     /// </summary>
     private readonly Timer _retry;
 
@@ -41,7 +42,10 @@ internal sealed class Supervisor
     /// <summary>The supervisor for code that runs outside a member. It logs to standard error.</summary>
     public static Supervisor Default => field ??= ForProcess(EtcdLog.Default);
 
-    /// <summary>Creates the supervisor of a program that has no files to close before it exits.</summary>
+    /// <summary>
+    /// Creates the supervisor of a program that has no files to close before it exits. If an essential task fails, the process
+    /// ends at once; without a <c>ProcessGuard</c>, the failure is only logged.
+    /// </summary>
     public static Supervisor ForProcess(EtcdLog log)
     {
         var supervisor = new Supervisor(log.Write, TimeProvider.System);
@@ -55,7 +59,7 @@ internal sealed class Supervisor
 
     /// <summary>
     /// Sets the action that ends the owner after an essential task has failed. If one has failed already, the action is called at
-    /// once. It may be called more than once.
+    /// once. The action gets the task's name and its error, and may be called more than once.
     /// </summary>
     public void EndWith(Action<string, Exception> end)
     {
@@ -81,7 +85,10 @@ internal sealed class Supervisor
     /// <summary>Starts a loop, and starts it again after each failure, until it returns or is stopped.</summary>
     public void Run(string name, Func<Task> loop, CancellationToken stop) => _ = RunAsync(name, loop, stop);
 
-    /// <summary>Like <see cref="Run"/>, for an owner that waits for the end. The task never fails.</summary>
+    /// <summary>
+    /// Runs a loop, and starts it again after each failure. The task completes when the loop returns or is stopped, and never
+    /// fails: if even the delay before a restart fails, the owner ends.
+    /// </summary>
     public async Task RunAsync(string name, Func<Task> loop, CancellationToken stop)
     {
         for (bool isFirst = true; isFirst || !stop.IsCancellationRequested; isFirst = false)
@@ -110,7 +117,7 @@ internal sealed class Supervisor
         }
     }
 
-    /// <summary>Logs and counts an unexpected error. If there is no memory even for that, the owner ends.</summary>
+    /// <summary>Logs and counts an unexpected error. If that fails too, as it may for lack of memory, the owner ends.</summary>
     public void Report(string name, Exception error)
     {
         try
@@ -132,7 +139,8 @@ internal sealed class Supervisor
     {
         if (error is OutOfMemoryException)
         {
-            // Exit at once. An orderly stop would need memory, and a crash loses no acknowledged write.
+            // Exit at once, unless the process belongs to a host and so has no guard. An orderly stop would need memory, and a
+            // crash loses no acknowledged write.
             ProcessGuard.Current?.Exit(name, error);
         }
 
@@ -157,7 +165,7 @@ internal sealed class Supervisor
         }
         catch (OperationCanceledException)
         {
-            // The owner has stopped, or the client has gone.
+            // A cancellation is no failure: usually the owner has stopped, or the client of a call has gone.
         }
         catch (Exception error)
         {

@@ -19,7 +19,10 @@ internal static class ThreadPoolLimit
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_moment = TimeSpan.FromMilliseconds(5);
 
-    /// <summary>Starts the first workers, without waiting for them.</summary>
+    /// <summary>
+    /// On Linux, limits the pool, starts its first workers without waiting for them, and starts the thread that adds more later.
+    /// On other systems, it does nothing.
+    /// </summary>
     public static void Start()
     {
         int count = Math.Min(Environment.ProcessorCount, MostAtStart) + Spare;
@@ -38,7 +41,10 @@ internal static class ThreadPoolLimit
         }
     }
 
-    /// <summary>Adds workers while all are busy and work is waiting.</summary>
+    /// <summary>
+    /// Checks the pool at intervals, for the life of the process. It adds workers if all are busy, work is waiting and trial
+    /// threads can start. Then it sets the pool's maximum to the workers that exist.
+    /// </summary>
     private static void Run(Barrier started, int limit)
     {
         started.SignalAndWait();
@@ -59,8 +65,8 @@ internal static class ThreadPoolLimit
     }
 
     /// <summary>
-    /// Makes the pool start its new workers now, by raising its minimum. If it were only allowed to, it could start them much
-    /// later, when the trial no longer proves that the system has room for them.
+    /// Makes the pool start its new workers now, by raising its minimum. If only its maximum were raised, it could start them
+    /// much later, when the trial threads of <c>CanStart</c> no longer prove that the system has room for them.
     /// </summary>
     private static void Grow(int workers)
     {
@@ -86,7 +92,10 @@ internal static class ThreadPoolLimit
         return ThreadPool.SetMaxThreads(most, most) && ThreadPool.SetMinThreads(least, 1);
     }
 
-    /// <summary>Whether this many more threads can run at the same time. Each trial thread starts the next.</summary>
+    /// <summary>
+    /// Whether this many more threads can run at the same time. It finds out with trial threads, each of which starts the next
+    /// and waits for it, so that all exist at once.
+    /// </summary>
     public static bool CanStart(int count)
     {
         try

@@ -19,7 +19,8 @@ internal static class ByteSize
             divisor *= Step;
         }
 
-        // Like etcd, round twice: to one decimal, and then half to even.
+        // Like etcd, round twice: here to one decimal, and below, if no decimal is shown, to a whole number with halves going to
+        // the even one.
         double value = Math.Floor((bytes / divisor * 10) + 0.5) / 10;
         return unit > 0 && value < Few
             ? string.Create(CultureInfo.InvariantCulture, $"{value:0.0} {s_units[unit]}")

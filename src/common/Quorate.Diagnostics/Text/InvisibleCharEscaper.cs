@@ -6,11 +6,11 @@ namespace Quorate.Diagnostics.Text;
 /// <summary>
 /// Escapes characters that a reader cannot see, but that can control a terminal, reverse the direction of a line, or make two
 /// names look alike. Names, zones and error messages come from other people and hosts, so the programs apply this rule to all
-/// text where it leaves them, and the code that composes a message need not care.
+/// text at the point where they output it, and the code that composes a message need not care.
 /// </summary>
 /// <remarks>
 /// The escapes are those of JSON. In JSON such characters can occur only within strings, so a whole document can be escaped, and
-/// a parser still gets the same values. The console has the same rule in parts/bytes.js.
+/// a parser still gets the same values. The web console has the same rule in parts/bytes.js.
 /// </remarks>
 internal static class InvisibleCharEscaper
 {
@@ -27,7 +27,7 @@ internal static class InvisibleCharEscaper
         bool mayJoin = false;
         for (int index = 0, length; index < text.Length; index += length)
         {
-            // Most text is printable ASCII, and the JSON of a long list has many megabytes of it.
+            // Skip a whole run of printable ASCII at once. It needs no escapes, and a long JSON output has many megabytes of it.
             if (text[index] is >= ' ' and <= '~')
             {
                 length = text.AsSpan(index).IndexOfAnyExceptInRange(' ', '~') is >= 0 and int run ? run : text.Length - index;
@@ -38,7 +38,8 @@ internal static class InvisibleCharEscaper
             _ = Rune.DecodeFromUtf16(text.AsSpan(index), out Rune letter, out length);
             bool isInvisible = IsInvisible(letter);
 
-            // Persian, Indic scripts and emoji need a zero-width joiner or non-joiner after some of their characters.
+            // Persian, Indic scripts and emoji need a zero-width joiner or non-joiner after some of their characters. So U+200C
+            // and U+200D are kept directly after a visible character outside ASCII, which mayJoin records.
             bool isKept = !isInvisible || (mayJoin && letter.Value is 0x200c or 0x200d)
                 || (keepsLayout && text.AsSpan(index) is ['\n' or '\t', ..] or ['\r', '\n', ..]);
             mayJoin = !isInvisible && !letter.IsAscii;
@@ -57,7 +58,10 @@ internal static class InvisibleCharEscaper
         return escaped?.Append(text.AsSpan(copied)).ToString() ?? text;
     }
 
-    /// <summary>The numbers are the grapheme joiner and the Hangul fillers, which are blank despite their categories.</summary>
+    /// <summary>
+    /// Whether a character is a control or format character, or a line or paragraph separator. The listed numbers are the
+    /// grapheme joiner and the Hangul fillers, which are blank too, but belong to other Unicode categories.
+    /// </summary>
     private static bool IsInvisible(Rune letter) => letter.Value is 0x34f or 0x115f or 0x1160 or 0x3164 or 0xffa0
         || Rune.GetUnicodeCategory(letter) is UnicodeCategory.Control or UnicodeCategory.Format
             or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;

@@ -7,8 +7,8 @@ using Quorate.Transport.NameResolution;
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// Replaces host names in URLs by addresses. If a name has no address, the look-up is repeated every second, for up to 30 s in
-/// total for all names: the names of containers are often published only while their processes start (spec 06 §7.3, rule 20).
+/// Replaces host names in URLs by addresses. If a name has no address, the look-up is repeated every second, until 30 s after
+/// this object was created: the names of containers are often published only while their processes start (spec 06 §7.3, rule 20).
 /// </summary>
 /// <param name="lookup">Returns the addresses of a name.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -26,8 +26,8 @@ public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, Cance
     }
 
     /// <summary>
-    /// Returns the URL with an address; "localhost" stays. Throws an <see cref="IOException"/> with etcd's message if there is
-    /// none.
+    /// Returns the URL with an IP address as its host, IPv4 if possible. URLs with "localhost" or a Unix socket stay as they are.
+    /// Throws an <see cref="IOException"/> with etcd's message if the name still has no address at the time limit.
     /// </summary>
     public async Task<string> ResolveAsync(string text, CancellationToken cancellation)
     {

@@ -41,10 +41,10 @@ public enum EtcdErrorKind
     /// <summary>A read or a compaction requests a revision above the current one.</summary>
     FutureRevision,
 
-    /// <summary>The database has reached its quota, so that writes are refused.</summary>
+    /// <summary>Writes are refused, because the database has reached its quota, or a member lacks disk space or memory.</summary>
     NoSpace,
 
-    /// <summary>A put or a revocation refers to a lease that does not exist.</summary>
+    /// <summary>A request, such as a put or a revocation, refers to a lease that does not exist.</summary>
     LeaseNotFound,
 
     /// <summary>A lease is granted with an id that is in use.</summary>
@@ -63,7 +63,8 @@ public enum EtcdErrorKind
     PeerUrlsExist,
 
     /// <summary>
-    /// A change of members is refused because too few of the others have started, so the cluster could lose its quorum.
+    /// A change of members is refused because too few of the others have started, so the cluster could lose its quorum. Also: the
+    /// last voter is to be removed.
     /// </summary>
     NotEnoughStartedMembers,
 
@@ -76,7 +77,7 @@ public enum EtcdErrorKind
     /// <summary>The member to promote is not a learner.</summary>
     MemberNotLearner,
 
-    /// <summary>The learner to promote has not yet received enough of the leader's log.</summary>
+    /// <summary>The learner cannot be promoted yet, usually because it has not received enough of the leader's log.</summary>
     LearnerNotReady,
 
     /// <summary>The cluster already has as many learners as the flag --max-learners allows.</summary>
@@ -88,7 +89,7 @@ public enum EtcdErrorKind
     /// <summary>A write is larger than the flag --max-request-bytes allows.</summary>
     RequestIsTooLarge,
 
-    /// <summary>More than 5,000 committed entries are not yet applied, so that new writes are refused.</summary>
+    /// <summary>A write is refused, because the member is more than 5,000 entries behind in applying what is committed.</summary>
     TooManyRequests,
 
     /// <summary>Authentication cannot be enabled, because there is no user "root".</summary>
@@ -100,7 +101,7 @@ public enum EtcdErrorKind
     /// <summary>A user is added with a name that exists.</summary>
     UserExists,
 
-    /// <summary>Authentication is enabled and the request has no token. Also: a user is added with an empty name.</summary>
+    /// <summary>Authentication is enabled and the request identifies no user. Also: a user is added with an empty name.</summary>
     UserNameEmpty,
 
     /// <summary>There is no user with the given name.</summary>
@@ -115,10 +116,10 @@ public enum EtcdErrorKind
     /// <summary>A role is added with an empty name.</summary>
     RoleNameEmpty,
 
-    /// <summary>The user name or the password is wrong.</summary>
+    /// <summary>A login is refused, usually because the user name or the password is wrong.</summary>
     AuthenticationFailed,
 
-    /// <summary>A permission is granted without saying which one.</summary>
+    /// <summary>A request to grant a permission to a role contains no permission.</summary>
     PermissionNotGiven,
 
     /// <summary>The user lacks the permission for the key range, or is not an administrator.</summary>
@@ -145,13 +146,19 @@ public enum EtcdErrorKind
     /// <summary>Users, roles or permissions have changed since the token was issued, or during the call.</summary>
     AuthOldRevision,
 
-    /// <summary>The client requires a leader (metadata "hasleader: true") or renews a lease, and there is no leader.</summary>
+    /// <summary>
+    /// There is no leader, and the call needs one: it has the metadata "hasleader: true", or must be forwarded to the leader, as
+    /// the renewal of a lease must. Also: a follower refuses a call while it waits for free disk space.
+    /// </summary>
     NoLeader,
 
     /// <summary>A member that is not the leader received a request that only the leader can handle.</summary>
     NotLeader,
 
-    /// <summary>The leader changed during a linearizable read, or while the remaining time of a lease was read.</summary>
+    /// <summary>
+    /// The leader changed during a call that depends on it, such as reading the remaining time of a lease, or a linearizable read
+    /// in Go etcd.
+    /// </summary>
     LeaderChanged,
 
     /// <summary>The version of the cluster is too old for the request, or not yet known.</summary>
@@ -160,18 +167,24 @@ public enum EtcdErrorKind
     /// <summary>The server is shutting down.</summary>
     ServerStopped,
 
-    /// <summary>A write or a linearizable read was not finished in time.</summary>
+    /// <summary>A request, such as a write or a linearizable read, was not finished within the member's time limit.</summary>
     TimedOut,
 
-    /// <summary>A write timed out. It was started shortly before the present leader was elected.</summary>
+    /// <summary>
+    /// The outcome of a write is unknown, because the leader changed: the write was sent to a former leader, or it timed out
+    /// after starting shortly before the present leader was elected.
+    /// </summary>
     TimedOutDueToLeaderFailure,
 
     /// <summary>
-    /// A write timed out. During all that time there was no connection to the leader or, on the leader, to a quorum.
+    /// A write timed out, and for some or all of its wait the member had no connection to the leader or, if it is the leader, to
+    /// a quorum.
     /// </summary>
     TimedOutDueToConnectionLost,
 
-    /// <summary>The leader did not apply its log within one second while a lease was renewed or read.</summary>
+    /// <summary>
+    /// A member needed more than one second to apply committed entries that a call had to see, such as the renewal of a lease.
+    /// </summary>
     TimedOutWaitingForApply,
 
     /// <summary>A change of members or of the leader is refused, because too few members are active for a quorum.</summary>
@@ -181,7 +194,8 @@ public enum EtcdErrorKind
     CorruptCluster,
 
     /// <summary>
-    /// The request is not available on a learner, which supports only serializable reads, the status and snapshots.
+    /// The request is not available on a learner, which serves only a few calls, such as serializable reads, the status and
+    /// snapshots.
     /// </summary>
     NotSupportedForLearner,
 
@@ -227,6 +241,6 @@ public enum EtcdErrorKind
     /// </summary>
     MessageIsTooLarge,
 
-    /// <summary>The key of a caller that waited for a lock was deleted, usually because its lease has ended.</summary>
+    /// <summary>The key of a caller that held or waited for a lock was deleted, usually because its lease has ended.</summary>
     SessionExpired,
 }

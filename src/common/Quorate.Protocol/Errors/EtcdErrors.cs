@@ -10,15 +10,15 @@ public static class EtcdErrors
     internal const string SpaceWaitText = "the member waits for free disk space";
 
     /// <summary>
-    /// The last words of the error for an exceeded rate limit. Clients recognise it by them, because unlike the other limits, it
-    /// allows the same call a moment later.
+    /// The last words of the error for an exceeded rate limit. Clients need to recognise that error, because unlike with the
+    /// other limits, the same call may succeed a moment later.
     /// </summary>
     internal const string RateUnit = "writes per second";
 
-    /// <summary>A member adds a colon and the limit to this text.</summary>
+    /// <summary>The start of the message of <c>LimitExceeded</c>. A member adds a colon and a description of the limit.</summary>
     private const string LimitText = "etcdserver: limit exceeded";
 
-    /// <summary>A member adds a colon, the revision and the remedy to this text.</summary>
+    /// <summary>The start of the message of <c>MemberDiverged</c>. A member adds a colon and the details.</summary>
     private const string DivergedText = "etcdserver: member has diverged";
 
     private static readonly Dictionary<string, EtcdErrorKind> s_kinds = new()
@@ -330,7 +330,10 @@ public static class EtcdErrors
     internal static bool IsRateLimit(EtcdException error) =>
         error.Kind == EtcdErrorKind.LimitExceeded && error.Message.EndsWith(RateUnit, StringComparison.Ordinal);
 
-    /// <summary>Whether a follower has refused a call, without any effect, because it waits for free disk space.</summary>
+    /// <summary>
+    /// Whether a follower has refused a call, without any effect, because it waits for free disk space. It reports that as "no
+    /// leader", with advice that begins with <c>SpaceWaitText</c>.
+    /// </summary>
     internal static bool IsOutOfSpace(EtcdException error) =>
         error.Kind == EtcdErrorKind.NoLeader && error.Advice?.StartsWith(SpaceWaitText, StringComparison.Ordinal) == true;
 

@@ -5,17 +5,21 @@ namespace Quorate.Protocol;
 /// <summary>Parses durations in Go's format, such as 1h30m, 500ms or 2.5s, and also with days of 24 hours: 7d.</summary>
 public static class Durations
 {
-    /// <summary>Go counts nanoseconds in 64 bits, which is about 292 years.</summary>
+    /// <summary>
+    /// Go's longest duration, in ticks of 100 ns. Go counts nanoseconds in a signed 64-bit number, which holds about 292 years.
+    /// </summary>
     private const long MaxTicks = long.MaxValue / TimeSpan.NanosecondsPerTick;
 
-    /// <summary>Microseconds may be written with the micro sign or with the Greek letter mu.</summary>
+    /// <summary>
+    /// The length of each unit in ticks of 100 ns. Microseconds may be written with the micro sign or with the Greek letter mu.
+    /// </summary>
     private static readonly (string Unit, double Ticks)[] s_units =
     [
         ("ns", 0.01), ("us", 10), ("\u00b5s", 10), ("\u03bcs", 10), ("ms", TimeSpan.TicksPerMillisecond),
         ("s", TimeSpan.TicksPerSecond), ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour), ("d", TimeSpan.TicksPerDay),
     ];
 
-    /// <summary>Returns false if the text is malformed, or longer than Go's longest duration of about 292 years.</summary>
+    /// <summary>Returns false if the text is malformed, or the duration exceeds Go's maximum of about 292 years.</summary>
     public static bool TryParse(string text, out TimeSpan value)
     {
         value = default;
@@ -59,20 +63,22 @@ public static class Durations
             return false;
         }
 
-        // A duration below 100 ns becomes one tick, not zero, because zero often means a default value.
+        // A duration above zero but below 100 ns becomes one tick, not zero, because zero often means a default value.
         long ticks = Math.Clamp((long)Math.Round(total), total > 0 ? 1 : 0, MaxTicks);
         value = new TimeSpan(isNegative ? -ticks : ticks);
         return true;
     }
 
     /// <summary>
-    /// Parses a setting of a .NET program, which may also be a number of seconds, or have the format of <see cref="TimeSpan"/>.
+    /// Parses a duration in the settings of a .NET program. Besides Go's format, it accepts a plain number of seconds, and the
+    /// format of <see cref="TimeSpan"/>, such as 01:30:00.
     /// </summary>
     internal static bool TryParseSetting(string text, out TimeSpan value)
     {
         if (text.Split(':') is [var first, _, ..] parts)
         {
             // Refuse the forms that TimeSpan reads in a surprising way: it takes 1:30 for 90 minutes, and 24:00:00 for 24 days.
+            // So accept only d.hh:mm[:ss], d:hh:mm:ss, and hh:mm:ss below one day.
             return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out value)
                 && (first.Contains('.', StringComparison.Ordinal) || parts.Length == 4 || (parts.Length == 3 && value.Days == 0));
         }

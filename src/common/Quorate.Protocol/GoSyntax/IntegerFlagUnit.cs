@@ -24,8 +24,8 @@ internal sealed class IntegerFlagUnit
     public string Description { get; }
 
     /// <summary>
-    /// Converts a value with a unit to a plain number, rounded up because 0 often means a default. Any other text is returned as
-    /// it is, so that it has Go's meaning or gets Go's error.
+    /// Converts a text such as "8GB" or "500ms" to a plain number in this unit. It rounds up, because 0 often selects a default.
+    /// Any other text is returned as it is, so that the integer parser accepts or refuses it as Go would.
     /// </summary>
     public string ToPlain(string text) => text is [.., var last] && char.IsLetter(last) && _parse(text) is >= 0 and long amount
         ? Math.Ceiling((decimal)amount / _size).ToString(CultureInfo.InvariantCulture)

@@ -29,8 +29,8 @@ internal static class SizeParser
     }
 
     /// <summary>
-    /// Whether a number such as 1.000 or 12.500 is ambiguous, and so refused. In much of the world, that point separates
-    /// thousands.
+    /// Whether a number has one to three digits, a point and exactly three more digits, such as 1.000 or 12.500, and does not
+    /// begin with 0. It is refused as ambiguous, because in much of the world such a point separates thousands.
     /// </summary>
     private static bool IsAmbiguous(string number) => number is [not '0', .., '.', _, _, _] and { Length: <= 7 };
 }

@@ -155,7 +155,10 @@ internal static class JsonToWire
         }
     }
 
-    /// <summary>Returns null for an unknown name, which is treated as if the field were missing.</summary>
+    /// <summary>
+    /// Reads an enum value that is given by its name or its number. Returns null for an unknown name, which is treated as if the
+    /// field were missing.
+    /// </summary>
     private static long? Enumeration(in Utf8JsonReader reader, EnumDescriptor type) => reader.TokenType == JsonTokenType.String
         ? type.FindValueByName(reader.GetString()!)?.Number
         : (long)Integer(reader, int.MinValue, int.MaxValue);
@@ -177,7 +180,9 @@ internal static class JsonToWire
             : throw new FormatException($"invalid value for an integer: {text}");
     }
 
-    /// <summary>Accepts the standard and the URL-safe alphabet, with or without padding and line breaks.</summary>
+    /// <summary>
+    /// Decodes a base64 string. It accepts the standard and the URL-safe alphabet, with or without padding and line breaks.
+    /// </summary>
     private static byte[] Base64(in Utf8JsonReader reader)
     {
         if (reader.TokenType == JsonTokenType.String && reader.TryGetBytesFromBase64(out byte[]? standard))

@@ -13,7 +13,7 @@ internal static class WireToJson
 {
     public static void Write(Utf8JsonWriter writer, IMessage message) => Write(writer, message.ToByteArray(), message.Descriptor);
 
-    /// <summary>Writes the fields of an encoded message into the current object.</summary>
+    /// <summary>Writes the fields of an encoded message into the JSON object that the writer has open.</summary>
     public static void WriteFields(Utf8JsonWriter writer, byte[] bytes, MessageDescriptor type)
     {
         var input = new CodedInputStream(bytes);

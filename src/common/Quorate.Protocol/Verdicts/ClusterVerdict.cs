@@ -32,7 +32,9 @@ public sealed class ClusterVerdict
     /// <summary>The number of voters that the cluster needs.</summary>
     public int Quorum => Majority.Of(Voters);
 
-    /// <summary>How many more voters the cluster can lose, whichever they are; -1 without a leader or progress.</summary>
+    /// <summary>
+    /// How many more voters the cluster can lose, whichever they are; -1 if it has no leader, or its writes do not complete.
+    /// </summary>
     public int FailureTolerance => HasLeader && !IsStalled ? FaultTolerance.Of(this) : -1;
 
     /// <summary>What needs attention. Faults come first.</summary>
@@ -49,9 +51,10 @@ public sealed class ClusterVerdict
     };
 
     /// <summary>
-    /// Whether writes do not complete although there is a leader. Normally the leader reports that it cannot commit. A leader
-    /// that runs Go etcd reports nothing, so the followers' reports count if too few voters are up for a quorum. Voters that only
-    /// fail to apply entries still acknowledge them, so that stalls the cluster only if no voter is left that keeps up.
+    /// Whether writes do not complete although there is a leader. Normally the leader itself reports <c>IsCommitStalled</c>. A
+    /// leader that runs Go etcd reports nothing, so a follower's report counts too, if the voters that are up are no quorum.
+    /// Voters with <c>IsApplyStalled</c> do not count as up, but still acknowledge entries, so they stall the cluster only if no
+    /// voter is up at all.
     /// </summary>
     internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
         && ((member.Report.IsCommitStalled && (member.IsLeader || VotersUp < Quorum))

@@ -27,7 +27,9 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
 
     public override string ToString() => Command is null ? $"{Text}." : $"{Text}: {Command}";
 
-    /// <summary>Reads a finding of a member. A kind that only a later release knows becomes "other".</summary>
+    /// <summary>
+    /// Converts a concern that a member has sent in its report. A kind that only a later release knows becomes "other".
+    /// </summary>
     internal static Concern From(MemberFinding finding) =>
         new(Enum.IsDefined((ConcernKind)finding.Kind) ? (ConcernKind)finding.Kind : ConcernKind.Other, finding.MemberId,
             finding.Text);

@@ -1,6 +1,6 @@
 namespace Quorate.Protocol.Verdicts;
 
-/// <summary>Finds what needs attention in a cluster, and words it.</summary>
+/// <summary>Finds what needs attention in a cluster, and writes the text and the suggested command of each concern.</summary>
 internal static class ConcernFinder
 {
     public static IReadOnlyList<Concern> Find(ClusterVerdict cluster, IEnumerable<string> alarms)
@@ -42,7 +42,8 @@ internal static class ConcernFinder
             found.Add(rotation);
         }
 
-        // The advice below is to change the membership, which is impossible while the cluster cannot commit.
+        // A negative tolerance means that the cluster cannot commit. The advice below is to change the membership or to restart
+        // members one by one, which has to wait until it can.
         if (cluster.FailureTolerance < 0)
         {
             return found;
@@ -78,8 +79,8 @@ internal static class ConcernFinder
     }
 
     /// <summary>
-    /// Returns one concern for each slow link. Both ends report it, so the report that is kept is the one that blames the member
-    /// with more slow links, which is the likelier cause.
+    /// Returns one concern for each slow link. Each end may report it and blame the other. The report that is kept is the one
+    /// that blames the member with more slow links, which is the likelier cause.
     /// </summary>
     private static IEnumerable<Concern> SlowLinks(ClusterVerdict cluster)
     {

@@ -12,7 +12,7 @@ public enum ConcernKind
     /// <summary>A member that has run before is not up.</summary>
     MemberDown,
 
-    /// <summary>A member was added, and has never started.</summary>
+    /// <summary>A member was added, and has never started or has not finished joining.</summary>
     NeverStarted,
 
     /// <summary>An alarm is active, so that writes are refused.</summary>
@@ -30,7 +30,10 @@ public enum ConcernKind
     /// <summary>A member serves no clients, because its keys differ from those of a majority.</summary>
     Diverged,
 
-    /// <summary>The database has reached half of its quota, most of its revisions are history, and nobody compacts.</summary>
+    /// <summary>
+    /// The database has reached half of its quota, most of its revisions are history, and it was never compacted, or not for two
+    /// hours.
+    /// </summary>
     NotCompacted,
 
     /// <summary>The disk of a member has less than 256 MiB of free space.</summary>
@@ -42,16 +45,20 @@ public enum ConcernKind
     /// <summary>Members differ in a setting that should be the same on all, such as automatic compaction.</summary>
     SettingsDiffer,
 
-    /// <summary>A member with --join could not add itself again if it lost its disk.</summary>
+    /// <summary>
+    /// A member with --join could not add itself again if it lost its disk, or the limit of learners lets nobody join.
+    /// </summary>
     CannotRejoin,
 
-    /// <summary>A member is waiting to join the cluster, or to have its new peer URL stored.</summary>
+    /// <summary>
+    /// A member is waiting to join the cluster, or to have its new peer URL stored, or spares cannot fill a vacancy yet.
+    /// </summary>
     JoinWaits,
 
     /// <summary>A member is running, but another one cannot connect to its peer URL.</summary>
     PeerUnreachable,
 
-    /// <summary>An endpoint of the client, or the peer URL of a member, leads to another cluster.</summary>
+    /// <summary>An endpoint of the client, the peer URL of a member, or a URL of --join leads to another cluster.</summary>
     OtherCluster,
 
     /// <summary>An endpoint of the client does not respond, and is not the URL of a member that is down.</summary>
@@ -66,7 +73,9 @@ public enum ConcernKind
     /// <summary>A certificate or a CA has expired. Open connections continue, but new ones fail.</summary>
     CertificateExpired,
 
-    /// <summary>A TLS file or the cluster secret was replaced by one that is damaged or does not fit.</summary>
+    /// <summary>
+    /// A TLS file or the cluster secret was replaced by one that is damaged or cannot be used with the other files.
+    /// </summary>
     TlsFileInvalid,
 
     /// <summary>The rotation of the cluster secret waits for its next step.</summary>
@@ -87,16 +96,21 @@ public enum ConcernKind
     /// <summary>There is a leader, but writes do not complete.</summary>
     NoProgress,
 
-    /// <summary>A part of a member has work and finishes none, so that the member fails its readiness probe.</summary>
+    /// <summary>
+    /// A part of a member, such as the applier, has pending work but makes no progress, so that the member fails its readiness
+    /// probe.
+    /// </summary>
     MemberStalled,
 
-    /// <summary>A voter is silent, and a spare will replace it, or says why it cannot.</summary>
+    /// <summary>A voter does not respond. The text says when a spare will replace it, or what prevents that.</summary>
     ReplacementPending,
 
-    /// <summary>The cluster would lose its quorum with one of its zones.</summary>
+    /// <summary>The cluster would lose its quorum if one of its zones failed.</summary>
     ZoneCritical,
 
-    /// <summary>Keys, leases and users take most of the memory that a member has for them. Writes may soon be refused.</summary>
+    /// <summary>
+    /// Keys, revisions, leases and users take most of the memory that a member has for them. Writes may soon be refused.
+    /// </summary>
     MemoryLow,
 
     /// <summary>A member works, but nothing reads its diagnostic log.</summary>

@@ -3,7 +3,10 @@ namespace Quorate.Protocol.Verdicts;
 /// <summary>The client URLs of a member for a command that will run on another host.</summary>
 internal static class DialableUrls
 {
-    /// <summary>Replaces 0.0.0.0 and [::] by the host of a peer URL, or by the placeholder HOST if none is of use.</summary>
+    /// <summary>
+    /// Returns the client URLs with the wildcard hosts 0.0.0.0 and [::] replaced by the host of the first peer URL that is
+    /// neither a wildcard nor a loopback address, or by the placeholder HOST if there is no such URL.
+    /// </summary>
     public static IEnumerable<string> Of(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls)
     {
         string host = peerUrls.Select(Parse).FirstOrDefault(url => url is { IsLoopback: false } && !IsWildcard(url))?.Host

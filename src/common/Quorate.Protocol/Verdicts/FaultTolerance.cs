@@ -7,7 +7,8 @@ internal static class FaultTolerance
     /// Returns how many more voters can fail, whichever they are, while the cluster can still elect a leader. A voter's margin is
     /// the number of running voters that it has two-way contact with, itself included, minus the quorum. It can still lead after
     /// that many others fail. The result is the largest n for which at least n + 1 voters have a margin of n or more, so that one
-    /// of them survives any n failures; 0 if there is no such n.
+    /// of them survives any n failures; 0 if there is no such n. With the margins in descending order, that is the maximum of
+    /// min(margin, index).
     /// </summary>
     public static int Of(ClusterVerdict cluster)
     {

@@ -3,26 +3,32 @@ namespace Quorate;
 /// <summary>What is known about whether a member runs.</summary>
 public enum MemberCondition
 {
-    /// <summary>The member answers the observer, which is the client or member that computes the verdict.</summary>
+    /// <summary>The member answers the client that computes the verdict, or is itself the member that computes it.</summary>
     Running,
 
-    /// <summary>The observer has no answer from it, but another member is connected to it.</summary>
+    /// <summary>
+    /// Another member is connected to this member. A client that computes the verdict has had no answer from it directly.
+    /// </summary>
     Connected,
 
-    /// <summary>It answers, but does not know the leader that the others have.</summary>
+    /// <summary>The member runs, but does not know the leader that the others have.</summary>
     Isolated,
 
     /// <summary>
-    /// The member does not answer the observer. Whether its peers reach it is unknown, because Go etcd does not report that.
+    /// The member does not answer the client that computes the verdict. Whether its peers reach it is unknown, because the leader
+    /// has not reported that. Go etcd never does.
     /// </summary>
     Silent,
 
     /// <summary>The member does not answer, and the members that report their connections have none to it.</summary>
     Down,
 
-    /// <summary>It was added, and has never finished its start.</summary>
+    /// <summary>The member was added, and has never finished its start.</summary>
     Unstarted,
 
-    /// <summary>It answers and knows the leader, but does not apply what the others commit. Its disk may hang.</summary>
+    /// <summary>
+    /// The member runs and knows the leader, but does not keep up with what the others commit. For example, its disk hangs or is
+    /// full, or it is still starting.
+    /// </summary>
     Behind,
 }

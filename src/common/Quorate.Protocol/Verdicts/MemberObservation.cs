@@ -2,50 +2,64 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate;
 
-/// <summary>What an observer knows about one member. Values that it could not find out are null.</summary>
+/// <summary>
+/// What an observer, the client or member that computes a verdict, knows about one member. Values that the observer could not
+/// find out are null.
+/// </summary>
 /// <param name="Name">Empty until the member has started.</param>
 public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls,
     bool IsLearner, MemberCondition Condition)
 {
     public bool IsLeader { get; init; }
 
-    /// <summary>Whether it serves no clients because its keys differ from those of a majority. It still votes.</summary>
+    /// <summary>Whether the member serves no clients because its keys differ from those of a majority. It still votes.</summary>
     public bool HasDiverged { get; init; }
 
-    /// <summary>The time since the observer or another member has last heard from it.</summary>
+    /// <summary>The time since the observer or another member last heard from this member.</summary>
     public TimeSpan? LastContact { get; init; }
 
-    /// <summary>The index of the last log entry that it has applied.</summary>
+    /// <summary>The index of the last log entry that the member has applied.</summary>
     public ulong? AppliedIndex { get; init; }
 
-    /// <summary>The number of committed log entries that it has not applied yet.</summary>
+    /// <summary>
+    /// The number of entries that the member has not applied yet, up to the highest commit index that any member reports.
+    /// </summary>
     public ulong? Lag { get; init; }
 
-    /// <summary>The size of its database file in bytes.</summary>
+    /// <summary>The size of the member's database file in bytes.</summary>
     public long? DatabaseSize { get; init; }
 
-    /// <summary>The largest allowed size of its database in bytes; negative for no limit. etcd tells it from 3.6 on.</summary>
+    /// <summary>
+    /// The largest allowed size of the member's database in bytes; negative for no limit. Go etcd reports it from 3.6 on.
+    /// </summary>
     public long? Quota { get; init; }
 
-    /// <summary>The version of etcd that it is compatible with.</summary>
+    /// <summary>The version of etcd that the member is compatible with.</summary>
     public string? Version { get; init; }
 
-    /// <summary>The version of Quorate that it runs; null for Go etcd and for Quorate before 0.3.0.</summary>
+    /// <summary>The version of Quorate that the member runs; null for Go etcd and for Quorate before 0.3.0.</summary>
     public string? QuorateVersion { get; init; }
 
-    /// <summary>The abbreviated commit of its build. The program etcd reports it from Quorate 0.4.0 on.</summary>
+    /// <summary>The abbreviated commit of the member's build. The program etcd reports it from Quorate 0.4.0 on.</summary>
     public string? QuorateCommit { get; init; }
 
-    /// <summary>Whether it is known to take part in the cluster.</summary>
+    /// <summary>
+    /// Whether the member is known to take part in the cluster. One that runs but is isolated or behind does not count as up.
+    /// </summary>
     public bool IsUp => Condition is MemberCondition.Running or MemberCondition.Connected;
 
-    /// <summary>Its name; its id in hexadecimal while it has none.</summary>
+    /// <summary>The member's name; its id in hexadecimal while it has none.</summary>
     public string Label => Name.Length > 0 ? Name : Id.ToString("x");
 
-    /// <summary>What its own checks have found. Equal findings of several members count as one.</summary>
+    /// <summary>
+    /// The concerns that the member itself has reported. They may be about other members. A verdict lists equal findings of
+    /// several members only once.
+    /// </summary>
     internal IReadOnlyList<Concern> Findings { get; init; } = [];
 
-    /// <summary>What it says about itself; empty if that is unknown. It must not be changed.</summary>
+    /// <summary>
+    /// The member's report about itself and its peers; empty if there is none. Observations share it, so it must not be changed.
+    /// </summary>
     internal ContactListResponse Report { get; private init; } = new();
 
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
@@ -54,8 +68,8 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     internal string Zone { get => Report.Zone.Length > 0 ? Report.Zone : field; init; } = "";
 
     /// <summary>
-    /// Copies this observation into an entry of the contact list, so that a client learns about a member that it cannot reach
-    /// itself.
+    /// Copies the member's report, without its own contacts, and whether it is behind or isolated, into the observer's contact
+    /// entry for it. From that entry, a client learns about a member that it cannot reach itself.
     /// </summary>
     internal void AddTo(Contact contact)
     {
@@ -65,7 +79,10 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         contact.Report.Contacts.Clear();
     }
 
-    /// <summary>Adds what the member says about itself. Clients and members both use it, so that their verdicts agree.</summary>
+    /// <summary>
+    /// Returns a copy that includes the member's report about itself, if there is one. Clients and members both use this method,
+    /// so that their verdicts agree.
+    /// </summary>
     internal MemberObservation With(ContactListResponse? report) => report is null ? this : this with
     {
         // A follower that sees no commits is behind. A leader that cannot commit is not, because it is ahead of the others; that

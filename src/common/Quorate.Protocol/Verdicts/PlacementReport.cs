@@ -4,7 +4,8 @@ namespace Quorate.Protocol.Verdicts;
 internal sealed class PlacementReport(ClusterVerdict cluster)
 {
     /// <summary>
-    /// The value of <c>Spare.Obstacle</c> for a process that was drained, and only waits for its machine to be shut down.
+    /// The value of <c>Spare.Obstacle</c> for a spare that was drained: it replaces no voter, and only waits for its machine to
+    /// be shut down.
     /// </summary>
     public const string Drained = "it is drained until it restarts";
 
@@ -13,8 +14,8 @@ internal sealed class PlacementReport(ClusterVerdict cluster)
     public long PauseMs => cluster.Members.Where(member => member.IsUp).Select(member => member.Report.PauseMs).Append(0).Max();
 
     /// <summary>
-    /// The spares that the members report. Those that have just become members are left out, because a report may still list
-    /// them.
+    /// The spares that the members report. A report may still list one that has just become a member, so those with the peer URL
+    /// of a member are left out.
     /// </summary>
     public Spare[] Spares =>
     [
@@ -27,7 +28,10 @@ internal sealed class PlacementReport(ClusterVerdict cluster)
     public AutomaticChange[] Changes => [.. cluster.Members.SelectMany(member => member.Report.Changes)
         .OrderByDescending(change => change.AgeMs).TakeLast(MaxChanges)];
 
-    /// <summary>The zones whose loss would cost the quorum; null unless each voter that is up has a zone.</summary>
+    /// <summary>
+    /// The zones whose loss would cost the quorum; null if the cluster cannot commit even now, or if a voter that is up has no
+    /// zone.
+    /// </summary>
     public string[]? CriticalZones => cluster.FailureTolerance < 0 || VotersUp.Any(voter => voter.Zone.Length == 0) ? null
         : [.. VotersUp.GroupBy(voter => voter.Zone).Where(zone => cluster.VotersUp - zone.Count() < cluster.Quorum)
             .Select(zone => zone.Key).Order(StringComparer.Ordinal)];
@@ -46,7 +50,10 @@ internal sealed class PlacementReport(ClusterVerdict cluster)
         var seconds => $"{seconds / 3600}h{seconds / 60 % 60}m",
     };
 
-    /// <summary>Returns the state of a spare for a table: "drained", "waiting" if it is ready for use, or "unfit".</summary>
+    /// <summary>
+    /// Returns the state of a spare for a table: "drained"; "waiting" if it is ready for use; or "unfit" if it has an obstacle,
+    /// which rules it out, or a doubt, which puts it after all other spares.
+    /// </summary>
     public static string StateOf(Spare spare) => spare switch
     {
         { Obstacle: Drained } => "drained",
@@ -80,7 +87,8 @@ internal sealed class PlacementReport(ClusterVerdict cluster)
 
     /// <summary>
     /// Returns a concern if the loss of one zone would cost the quorum. It is not raised while a voter is down, because that
-    /// voter, and not the distribution over zones, then needs attention.
+    /// voter, and not the distribution over zones, then needs attention. Nor is it raised for fewer than three voters, which no
+    /// distribution protects.
     /// </summary>
     public Concern? FindConcern() => CriticalZones is [_, ..] zones && cluster.VotersUp == cluster.Voters && cluster.Voters > 2
         ? new Concern(ConcernKind.ZoneCritical, 0, $"Too many voters are in zone {string.Join(" and ", zones)}. "

@@ -20,8 +20,9 @@ internal static class SecretRotationCheck
             (member.Secret!.Fingerprint, member.Secret.TrustsPrevious) != (latest.Fingerprint, latest.TrustsPrevious));
         if (lacking.Length > 0)
         {
-            // Check whether a member's secret is too old to be trusted by the latest. The cluster may still look healthy then,
-            // because open connections keep working, but new ones will be refused.
+            // The latest secret trusts another one only while it keeps its previous CAs, and only one generation back. A member
+            // with any other secret is cut off. The cluster may still look healthy then, because open connections keep working,
+            // but new ones will be refused.
             bool isCutOff = lacking.Any(member => member.Secret!.Fingerprint != latest.Fingerprint
                 && (!latest.TrustsPrevious || member.Secret.Generation < latest.Generation - 1));
             return new Concern(isCutOff ? ConcernKind.SecretMismatch : ConcernKind.SecretRotation, 0,

@@ -13,7 +13,7 @@ internal static class SparePauseRole
 
     public static string NameOf(DateTimeOffset end) => $"{Marker}{end.ToUnixTimeSeconds()}";
 
-    /// <summary>Returns null for an ordinary role.</summary>
+    /// <summary>Returns the end of the pause that a role's name encodes; null for an ordinary role.</summary>
     public static DateTimeOffset? EndOf(string role) => role.StartsWith(Marker, StringComparison.Ordinal)
         && long.TryParse(role.AsSpan(Marker.Length), NumberStyles.None, CultureInfo.InvariantCulture, out long seconds)
         && seconds <= DateTimeOffset.MaxValue.ToUnixTimeSeconds() ? DateTimeOffset.FromUnixTimeSeconds(seconds) : null;

@@ -3,7 +3,8 @@ using Google.Protobuf;
 namespace Quorate.Protocol.Wire;
 
 /// <summary>
-/// Parses a request from the log without copying its large values. They refer to the entry's bytes, which never change.
+/// Parses a request from the log without copying its large values. The values of its puts may refer to the entry's bytes, which
+/// never change.
 /// </summary>
 /// <remarks>
 /// In protobuf, parsing a message gives the same result as merging its fields one after another. So this class only steps into
@@ -50,8 +51,8 @@ internal static class AliasingParser
     }
 
     /// <summary>
-    /// Merges a large field without copying it, if it leads to the value of a put; otherwise returns false. Nested transactions
-    /// are left to the protobuf library, which limits their depth.
+    /// Merges a large field without copying it, if it leads to the value of a put, either a plain one or one in a transaction's
+    /// success branch; otherwise returns false. Nested transactions are left to the protobuf library, which limits their depth.
     /// </summary>
     private static bool TryMergeField(IMessage message, ulong field, ReadOnlyMemory<byte> content)
     {

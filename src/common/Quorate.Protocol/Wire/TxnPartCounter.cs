@@ -6,10 +6,12 @@ namespace Quorate.Protocol.Wire;
 /// </summary>
 internal static class TxnPartCounter
 {
-    /// <summary>The memory that a part takes when it is parsed and answered, in bytes.</summary>
+    /// <summary>The estimated memory that one comparison or operation takes when it is parsed and answered, in bytes.</summary>
     public const int ParsedSize = 400;
 
-    /// <summary>The parser refuses messages that are nested deeper.</summary>
+    /// <summary>
+    /// The depth of nested messages at which counting stops, because the protobuf parser refuses deeper ones anyway.
+    /// </summary>
     private const int MaxDepth = 100;
 
     private const int VarintType = 0;
@@ -17,10 +19,15 @@ internal static class TxnPartCounter
     private const int BytesType = 2;
     private const int Fixed32Type = 5;
 
-    /// <summary>Returns the number of parts. For a malformed message, it counts those before the error.</summary>
+    /// <summary>
+    /// Returns the number of comparisons, operations and unknown fields. For a malformed message, it counts those before the
+    /// error.
+    /// </summary>
     public static int Count(ReadOnlySpan<byte> txn) => Count(txn, isTxn: true, MaxDepth);
 
-    /// <param name="isTxn">False if the message is an operation.</param>
+    /// <param name="isTxn">
+    /// True if the message is a TxnRequest; false if it is a RequestOp, one operation of a transaction.
+    /// </param>
     private static int Count(ReadOnlySpan<byte> message, bool isTxn, int depth)
     {
         int count = 0, position = 0;
@@ -40,7 +47,9 @@ internal static class TxnPartCounter
                 break;
             }
 
-            // Unknown fields are kept by the parser, so they count too.
+            // Every field of a transaction counts: it is a comparison, an operation or unknown. In an operation, only unknown
+            // fields count, which are those numbered above the nested transaction. They take memory because the parser keeps
+            // them.
             count += isTxn || field > RequestOp.RequestTxnFieldNumber ? 1 : 0;
             bool isNested = isTxn
                 ? field is TxnRequest.SuccessFieldNumber or TxnRequest.FailureFieldNumber

@@ -25,7 +25,10 @@ internal static class Varint
         return length;
     }
 
-    /// <summary>Advances the position. Returns false if the data ends first, or if the number has too many bytes.</summary>
+    /// <summary>
+    /// Reads a number, and advances the position past it. Returns false if the data ends first, or if the number has too many
+    /// bytes.
+    /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> data, ref int position, out ulong value)
     {
         ulong result = 0;

@@ -5,14 +5,17 @@ using Quorate.Transport.Tls;
 namespace Quorate.Transport.Issuing;
 
 /// <summary>
-/// One of the two CAs of a cluster secret. During a rotation it trusts its predecessor, and has a cross certificate from it
-/// (RFC 4210 §4.4). So the holders of the old and of the new secret accept each other.
+/// One of the two CAs of a cluster secret: that for peers or that for clients. During a rotation it trusts its predecessor, and
+/// has a cross certificate, in which the predecessor certifies this CA's key (RFC 4210 §4.4). So the holders of the old and of
+/// the new secret accept each other.
 /// </summary>
 /// <param name="own">The self-signed certificate, any cross certificate, and the key.</param>
 /// <param name="previous">The CAs that are trusted until they are retired. Their keys are not kept.</param>
 internal sealed class CertificateAuthority(Credential own, X509Certificate2Collection previous)
 {
-    /// <summary>Certificates begin this long before they are issued, for hosts whose clocks are behind.</summary>
+    /// <summary>
+    /// Certificates are valid from this long before they are issued, so that hosts whose clocks are behind accept them.
+    /// </summary>
     public static readonly TimeSpan ClockTolerance = TimeSpan.FromDays(2);
 
     private const int SerialBytes = 16;
@@ -21,7 +24,7 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
 
     public X509Certificate2Collection Previous => previous;
 
-    /// <summary>This CA and the previous ones.</summary>
+    /// <summary>The certificates to trust: those of this CA and of the previous ones.</summary>
     public TrustAnchors Anchors { get; } = new([own.Certificate, .. previous]);
 
     /// <param name="signer">The previous CA, which cross-signs the new one; null for none.</param>

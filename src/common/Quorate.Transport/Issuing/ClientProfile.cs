@@ -3,7 +3,10 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Transport.Issuing;
 
-/// <summary>A file with all that a client needs: endpoints, CAs, its certificate and its key. It may be replaced.</summary>
+/// <summary>
+/// A file with all that a client needs: endpoints, CAs, its certificate and its key. It may be replaced while the program runs,
+/// and is then reloaded.
+/// </summary>
 /// <exception cref="IOException">The file is unreadable or invalid.</exception>
 internal sealed class ClientProfile(string path) : ICertificateSource
 {

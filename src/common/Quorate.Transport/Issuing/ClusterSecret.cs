@@ -31,7 +31,10 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
     /// </summary>
     public string Fingerprint => peers.Certificate.GetCertHashString(HashAlgorithmName.SHA256)[..NameLength].ToLowerInvariant();
 
-    /// <summary>Whether a rotation or a migration is unfinished.</summary>
+    /// <summary>
+    /// Whether the secret still trusts previous CAs: those from before a rotation, or those that a running cluster used before it
+    /// got a secret.
+    /// </summary>
     public bool TrustsPrevious => peers.Previous.Count + clients.Previous.Count > 0;
 
     private int OldestTrusted => TrustsPrevious ? generation - 1 : generation;

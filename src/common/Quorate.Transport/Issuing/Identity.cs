@@ -10,8 +10,9 @@ namespace Quorate.Transport.Issuing;
 internal sealed record Identity(string Owner, string? User)
 {
     /// <summary>
-    /// A name in the certificates that members issue for themselves. Quorate accepts it for any host, so tunnels, NAT and load
-    /// balancers need no configuration. A host name would prove no more, because every member can issue any certificate.
+    /// A name in the certificates that members issue for themselves. With a cluster secret or a profile, Quorate accepts it in
+    /// place of the host that it has dialed, so tunnels, NAT and load balancers need no configuration. A host name would prove no
+    /// more, because every member can issue any certificate.
     /// </summary>
     public const string AnyMember = "member.quorate.invalid";
 
@@ -20,7 +21,7 @@ internal sealed record Identity(string Owner, string? User)
     /// <summary>The names and addresses at which the owner serves. A certificate without any is valid only for clients.</summary>
     public IReadOnlyList<string> Hosts { get; init; } = [];
 
-    /// <summary>Whether the owner has the secret, and so renews the certificate by itself.</summary>
+    /// <summary>Whether the owner has the cluster secret, and so renews the certificate by itself.</summary>
     public bool HoldsSecret { get; init; }
 
     public static bool IsHost(string text) => IPAddress.TryParse(text, out _) || (text.Length <= 253

@@ -7,14 +7,16 @@ namespace Quorate.Transport.Issuing;
 /// A certificate that a holder of the cluster secret issues for itself. It exists only in memory. It is renewed when it is
 /// needed, rather than by a timer, so it is also valid right after a suspension or a jump of the clock.
 /// </summary>
-/// <param name="select">Chooses the CA.</param>
-/// <param name="describe">Called for each renewal, because the addresses of a host can change.</param>
+/// <param name="select">Chooses the CA of the secret that issues the certificate: that for peers or that for clients.</param>
+/// <param name="describe">
+/// Returns the identity to certify. It is called for each renewal, because the addresses of a host can change.
+/// </param>
 internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, Func<ClusterSecret, CertificateAuthority> select,
     Func<Identity> describe, TimeSpan lifetime, TimeProvider time) : ICertificateSource
 {
     /// <summary>
-    /// The default lifetime. A certificate is renewed after a third of it, so the remaining two thirds always cover
-    /// <c>ClockTolerance</c>, for hosts whose clocks are ahead.
+    /// The default lifetime of three days. A certificate is renewed after a third of it, so the one that is handed out has at
+    /// least <c>ClockTolerance</c> left, and hosts whose clocks are that far ahead still accept it.
     /// </summary>
     public static readonly TimeSpan DefaultLifetime = CertificateAuthority.ClockTolerance * 3 / 2;
 
@@ -23,7 +25,7 @@ internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, F
 
     public IOException? Error => secret.Error;
 
-    /// <summary>The CA of the secret as it is now.</summary>
+    /// <summary>The issuing CA, from the current content of the secret's file.</summary>
     public CertificateAuthority Issuer => select(secret.Read());
 
     public CertificateTrust Trust => field ??= CertificateTrust.Of(() => Issuer.Anchors);

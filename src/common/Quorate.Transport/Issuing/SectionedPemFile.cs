@@ -19,7 +19,7 @@ internal sealed class SectionedPemFile
     private readonly string _kind;
 
     /// <param name="kind">"cluster secret" or "profile".</param>
-    /// <exception cref="PemException">The file is of another kind.</exception>
+    /// <exception cref="PemException">The file is of another kind, or has a section twice.</exception>
     public SectionedPemFile(string path, byte[] content, string kind)
     {
         (_path, _kind) = (path, kind);
@@ -60,7 +60,7 @@ internal sealed class SectionedPemFile
         $"# {comment}\n{Format}: {FormatOf(kind)}\n" + string.Concat(sections.Where(each => each.Value.Length > 0)
             .Select(each => $"{each.Name}:{(each.Value.StartsWith('-') ? '\n' : ' ')}{each.Value.TrimEnd()}\n"));
 
-    /// <summary>Returns an empty text for a section that is missing.</summary>
+    /// <summary>Returns the text of a section without surrounding white space; empty if the section is missing.</summary>
     public string Text(string name) => _sections.GetValueOrDefault(name)?.ToString().Trim() ?? "";
 
     public X509Certificate2Collection Certificates(string name, bool isOptional = false)

@@ -41,7 +41,7 @@ internal static class HostLookup
         }
         catch (ArgumentException)
         {
-            // The text is too long for a name.
+            // .NET throws this for a text that cannot be a host name, such as one that is too long.
             throw new SocketException((int)SocketError.HostNotFound);
         }
     }

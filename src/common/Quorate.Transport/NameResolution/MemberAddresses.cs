@@ -14,9 +14,10 @@ internal static class MemberAddresses
             .OrderBy(each => (int)each.AddressFamily).ThenBy(each => each.ToString(), StringComparer.Ordinal)];
 
     /// <summary>
-    /// Removes the results for addresses that are probably unused. A member that has both an IPv4 and an IPv6 address may listen
-    /// on only one. So if all addresses of one IP version have responded, the failures of the other version are dropped. They are
-    /// kept if that version has more addresses, because some host must then have only that version.
+    /// Removes the failures of addresses that no member seems to listen on. A host with both an IPv4 and an IPv6 address may
+    /// listen on only one. So if all addresses of one IP version have responded, and they are at least half of all, the failures
+    /// of the other version are dropped. If the other version has more addresses, some host has only that version, so its
+    /// failures are kept.
     /// </summary>
     /// <param name="results">The result for each address of one name.</param>
     public static IEnumerable<T> WithoutUnused<T>(IEnumerable<T> results, Func<T, bool> isVersion6, Func<T, bool> hasResponded) =>

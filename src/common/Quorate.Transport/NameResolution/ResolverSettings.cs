@@ -39,7 +39,8 @@ internal sealed class ResolverSettings
     public static ResolverSettings Own => s_own.Value;
 
     /// <summary>
-    /// A DNS client with the settings of this machine. The library cannot find them on a machine without a network.
+    /// A DNS client with the settings of this machine. If /etc/resolv.conf exists, they are passed explicitly, because the DNS
+    /// library cannot find them itself on a machine without a network.
     /// </summary>
     public static ILookupClient System => s_system.Value;
 
@@ -49,14 +50,19 @@ internal sealed class ResolverSettings
     /// <summary>The number of queries to each server before it counts as unreachable.</summary>
     public int Attempts { get; private set; } = DefaultAttempts;
 
-    /// <summary>The settings for the DNS library. Without name servers in the file, the one on this machine is used.</summary>
+    /// <summary>
+    /// The settings for the DNS library. Without name servers in the file, one at the loopback address is used.
+    /// </summary>
     public LookupClientOptions Options => new([.. _servers.DefaultIfEmpty(IPAddress.Loopback)])
     {
         Timeout = Timeout,
         Retries = Attempts - 1,
     };
 
-    /// <summary>Lists the full names to query for a short name, in order.</summary>
+    /// <summary>
+    /// Lists the full names to query for a name, in order. A name with a final dot is complete. Any other is tried with each
+    /// search domain and as it is; the plain name comes first if it has at least "ndots" dots, and last if not.
+    /// </summary>
     public IEnumerable<string> FullNames(string name)
     {
         if (name.EndsWith('.'))
@@ -76,7 +82,7 @@ internal sealed class ResolverSettings
                 _servers.Add(address);
                 break;
             case ["search" or "domain", .. var domains]:
-                // Only the last of several such lines is valid.
+                // As in the system's resolver, each "search" or "domain" line replaces the earlier ones.
                 _domains = [.. domains.Select(domain => domain.TrimEnd('.')).Where(domain => domain.Length > 0)];
                 break;
             case ["options", .. var options]:

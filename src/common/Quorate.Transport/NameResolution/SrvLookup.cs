@@ -3,10 +3,10 @@ using DnsClient.Protocol;
 
 namespace Quorate.Transport.NameResolution;
 
-/// <summary>Looks up SRV records (RFC 2782), for clients that search a cluster and for members that search each other.</summary>
+/// <summary>Looks up SRV records (RFC 2782), with which clients find a cluster and members find each other.</summary>
 internal static class SrvLookup
 {
-    /// <summary>Appends the value of --discovery-srv-name to the name of a service, unless it is empty.</summary>
+    /// <summary>Appends the value of --discovery-srv-name to the name of a service, unless that value is empty.</summary>
     public static string WithSuffix(string service, string suffix) => suffix.Length == 0 ? service : $"{service}-{suffix}";
 
     /// <summary>Returns the DNS name of a service's records, for example _etcd-client._tcp.example.org.</summary>

@@ -9,7 +9,7 @@ internal static class ProxyTunnel
 {
     private const int MaxResponseSize = 16 * 1024;
 
-    /// <param name="connection">The connection to the proxy. It is closed if this fails.</param>
+    /// <param name="connection">The connection to the proxy. It is closed if the tunnel cannot be opened.</param>
     /// <param name="host">The host to which the proxy must connect.</param>
     /// <exception cref="IOException">The proxy refuses the connection.</exception>
     public static async Task<Stream> OpenAsync(Stream connection, Uri proxy, string host, int port,

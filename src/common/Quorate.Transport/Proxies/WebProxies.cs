@@ -7,7 +7,7 @@ namespace Quorate.Transport.Proxies;
 /// <summary>
 /// The web proxies from the environment, by Go's rules. HTTPS_PROXY applies to all gRPC connections. NO_PROXY lists the
 /// exceptions: IP addresses, ranges such as 10.0.0.0/8, or domains, each with or without a port, or * for all hosts. Connections
-/// to this machine never use a proxy.
+/// to "localhost" or a loopback address never use a proxy.
 /// </summary>
 /// <param name="proxy">The URL of the proxy; empty if there is none.</param>
 /// <param name="direct">The value of NO_PROXY.</param>

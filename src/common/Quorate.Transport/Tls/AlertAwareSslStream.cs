@@ -13,12 +13,15 @@ internal sealed class AlertAwareSslStream(Stream connection, Action<string> refu
 
     private volatile bool _hasAnswered;
 
-    /// <summary>Disposed together with the stream.</summary>
+    /// <summary>
+    /// What <c>TlsClient.Register</c> has returned for this connection, if anything. It is disposed together with the stream.
+    /// </summary>
     public IDisposable? Registration { get; set; }
 
     /// <summary>
     /// Closes a connection after this client has refused the server's certificate. The server may have refused the client's too.
-    /// To be able to report that, this first reads until the server closes, for at most a second.
+    /// To be able to report that, this first reads until the server closes, for at most a second, and checks whether the last
+    /// bytes were <c>RefusalNoteStream.Note</c>.
     /// </summary>
     public async Task CloseRefusedAsync()
     {

@@ -11,7 +11,9 @@ internal static class CertificateContexts
 {
     /// <param name="chain">The certificate, followed by those to send with it.</param>
     /// <param name="key">The private key as PEM text.</param>
-    /// <param name="announced">The CAs to name to clients; null for none.</param>
+    /// <param name="announced">
+    /// The CAs that a server lists in the handshake as acceptable for client certificates; null for none.
+    /// </param>
     /// <exception cref="CryptographicException">The key is malformed, or belongs to another certificate.</exception>
     public static SslStreamCertificateContext Create(X509Certificate2Collection chain, string key, SslCertificateTrust? announced)
     {

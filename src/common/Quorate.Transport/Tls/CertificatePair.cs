@@ -11,7 +11,9 @@ namespace Quorate.Transport.Tls;
 /// directory through a link. The content is parsed only if it has changed. While the files are invalid, as between writing the
 /// one and the other, the last good pair stays in use.
 /// </summary>
-/// <param name="clientTrust">For a server, the CAs that it names to its clients; null for none.</param>
+/// <param name="clientTrust">
+/// For a server, the CAs that it lists in the handshake as acceptable for client certificates; null for none.
+/// </param>
 internal sealed class CertificatePair(string certFile, string keyFile, CertificateTrust? clientTrust = null) : ICertificateSource
 {
     private readonly Lock _lock = new();
@@ -75,7 +77,8 @@ internal sealed class CertificatePair(string certFile, string keyFile, Certifica
                 return context;
             }
 
-            // Bundles often end with an old root or cross certificate, which OpenSSL refuses to send and few clients need.
+            // Bundles often end with an old root or cross certificate, which OpenSSL refuses to send and few clients need. So try
+            // again without such weak certificates.
             context = CertificateContexts.Create(WeakCertificateCheck.WithoutWeakExtras(chain), key, announced);
             return WeakCertificateCheck.GetValidationError(context) is null ? context : throw new PemException($"{weak} {files}");
         }

@@ -5,7 +5,8 @@ namespace Quorate.Transport.Tls;
 
 /// <summary>
 /// The policy extensions of a certificate. Any policy is acceptable here, so they matter only if a CA requires that some policy
-/// holds for the whole path (RFC 5280 §6.1). The tree of that section is therefore reduced to its deepest level.
+/// holds for the whole path (RFC 5280 §6.1). So of that section's valid_policy_tree, only the deepest level is kept: the set of
+/// policies that are valid so far.
 /// </summary>
 internal sealed class CertificatePolicies
 {

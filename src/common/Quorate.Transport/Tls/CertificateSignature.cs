@@ -23,7 +23,8 @@ internal static class CertificateSignature
 
     /// <summary>Returns null if the issuer's key has signed the certificate; otherwise the reason.</summary>
     /// <param name="usesOpenSsl">
-    /// Whether to call OpenSSL directly. That supports Ed25519, and saves importing the key, which costs more than verifying.
+    /// Whether to call OpenSSL directly. OpenSSL supports Ed25519, and needs no import of the key into .NET, which costs more
+    /// than verifying.
     /// </param>
     public static string? GetError(X509Certificate2 certificate, ParsedCertificate signer, bool usesOpenSsl)
     {

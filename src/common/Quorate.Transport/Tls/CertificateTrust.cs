@@ -16,7 +16,7 @@ internal sealed class CertificateTrust
     /// <summary>How every error message begins.</summary>
     public const string ErrorPrefix = "tls: failed to verify certificate: x509: ";
 
-    // Returns the trusted certificates. It is null if the operating system verifies the chains.
+    // The function that returns the trusted certificates; null if the operating system verifies the chains.
     private readonly Func<TrustAnchors>? _anchors;
     private readonly ReloadingFile<TrustAnchors>? _file;
 
@@ -27,7 +27,7 @@ internal sealed class CertificateTrust
     /// <summary>Trusts the CAs of the operating system.</summary>
     public static CertificateTrust System { get; } = new(OperatingSystem.IsLinux() ? SystemTrust.Read : null);
 
-    /// <summary>Why the CA file could not be reloaded the last time; otherwise null.</summary>
+    /// <summary>Why the last attempt to reload the CA file has failed; null if it succeeded, or there is no such file.</summary>
     public IOException? Error => _file?.Error;
 
     /// <summary>Trusts the given certificates.</summary>
@@ -37,7 +37,7 @@ internal sealed class CertificateTrust
         return new CertificateTrust(() => anchors);
     }
 
-    /// <summary>Asks for the trusted certificates in each handshake.</summary>
+    /// <summary>Trusts the certificates that a function returns. It is called in each handshake, so they can change.</summary>
     public static CertificateTrust Of(Func<TrustAnchors> read) => new(read);
 
     /// <summary>Reads the CAs from a file for each handshake. Without a path, uses those of the operating system.</summary>
@@ -53,10 +53,16 @@ internal sealed class CertificateTrust
             return new TrustAnchors(PemFile.Certificates(path, content));
         }));
 
-    /// <summary>Whether <see cref="GetServerError"/> has found no trusted CA, and nothing else that is wrong.</summary>
+    /// <summary>
+    /// Whether an error from <see cref="GetServerError"/> says only that the certificate leads to no trusted CA. The host name
+    /// has not been checked in that case.
+    /// </summary>
     public static bool IsUnknownAuthority(string error) => error == ErrorPrefix + PathBuilder.UnknownAuthority;
 
-    /// <summary>Lists what the other side has sent, from the arguments of a validation callback.</summary>
+    /// <summary>
+    /// Returns the certificates that the other side has sent, its own first. In a validation callback, .NET passes the others in
+    /// the chain's <c>ExtraStore</c>.
+    /// </summary>
     public static IReadOnlyList<X509Certificate2> Sent(X509Certificate2 certificate, X509Chain chain) =>
     [
         certificate,
@@ -64,8 +70,9 @@ internal sealed class CertificateTrust
     ];
 
     /// <summary>
-    /// Creates the policy for the chain that .NET builds in every handshake. Unless the operating system decides, that chain is
-    /// not used, and gets no roots so that it costs little.
+    /// Creates the policy for the chain that .NET builds in every handshake. Its result counts only if <c>_anchors</c> is null,
+    /// which leaves verification to the operating system. In all other cases the chain gets no roots, so that building it costs
+    /// little.
     /// </summary>
     public X509ChainPolicy CreatePolicy()
     {

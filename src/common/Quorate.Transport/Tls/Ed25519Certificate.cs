@@ -24,7 +24,9 @@ internal static partial class Ed25519Certificate
     private const string Native = "libSystem.Security.Cryptography.Native.OpenSsl";
 
     /// <param name="key">The private key as PEM text.</param>
-    /// <param name="announced">The CAs to name to clients; null for none.</param>
+    /// <param name="announced">
+    /// The CAs that a server lists in the handshake as acceptable for client certificates; null for none.
+    /// </param>
     /// <exception cref="PemException">The platform does not support such keys.</exception>
     /// <exception cref="CryptographicException">The key is malformed, or belongs to another certificate.</exception>
     public static SslStreamCertificateContext CreateContext(X509Certificate2 leaf, string key, SslCertificateTrust? announced)

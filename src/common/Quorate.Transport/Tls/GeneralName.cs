@@ -34,7 +34,7 @@ internal sealed record GeneralName(int Kind, byte[] Value)
             : throw new CryptographicException("a name is not in ASCII");
     }
 
-    /// <summary>Reads the extension with the subject alternative names, and leaves out those of other kinds.</summary>
+    /// <summary>Reads the extension with the subject alternative names, and leaves out those of the kind <c>Other</c>.</summary>
     public static List<GeneralName> ReadAll(byte[] extension)
     {
         List<GeneralName> names = [];

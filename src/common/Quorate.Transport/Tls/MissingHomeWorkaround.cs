@@ -6,7 +6,7 @@ namespace Quorate.Transport.Tls;
 /// <summary>
 /// Works around a failure of .NET if the process has neither the variable HOME nor a user account, for example in a container
 /// that runs with a numeric user id. Whenever .NET verifies a certificate, it looks for the user's certificates in the home
-/// directory, and fails if it cannot determine that. The workaround sets HOME to a directory that does not exist.
+/// directory, and fails if it cannot determine that. The workaround briefly sets HOME to a directory that does not exist.
 /// </summary>
 internal static class MissingHomeWorkaround
 {

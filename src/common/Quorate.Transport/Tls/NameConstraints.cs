@@ -71,7 +71,7 @@ internal sealed class NameConstraints
         _ => IsDomain(constraint.Text.StartsWith('.') ? constraint.Text[1..] : constraint.Text),
     };
 
-    /// <summary>Whether no set bit follows a cleared one.</summary>
+    /// <summary>Whether the bytes are a valid network mask: any number of one bits, followed only by zero bits.</summary>
     private static bool IsMask(ReadOnlySpan<byte> mask) => mask.TrimStart(byte.MaxValue).TrimEnd(byte.MinValue)
         is [] or [0x80 or 0xc0 or 0xe0 or 0xf0 or 0xf8 or 0xfc or 0xfe];
 
@@ -79,7 +79,10 @@ internal sealed class NameConstraints
     public static bool IsDomain(string text) =>
         text.Length == 0 || (!text.AsSpan().ContainsAnyExceptInRange('!', '~') && !text.Split('.').Contains(""));
 
-    /// <summary>Returns the domain in a name: empty for an IP address, null if it is missing or malformed.</summary>
+    /// <summary>
+    /// Returns the domain of a DNS name, an email address or a URI; null if it is missing or malformed. For an IP address, it
+    /// returns an empty text.
+    /// </summary>
     private static string? DomainOf(GeneralName name)
     {
         string? domain = name.Kind switch

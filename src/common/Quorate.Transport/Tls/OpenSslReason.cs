@@ -11,17 +11,20 @@ internal static class OpenSslReason
     public const int UnsupportedProtocol = 258;
     public const int UnexpectedEof = 294;
 
-    /// <summary>The reason for a received alert is its code plus this.</summary>
+    /// <summary>The reason for a received alert is the alert's code plus this offset.</summary>
     public const int AlertOffset = 1000;
 
     private const int SslLibrary = 20;
 
-    /// <summary>Returns null unless the root cause is an error of libssl, whose packed code .NET keeps as HResult.</summary>
+    /// <summary>
+    /// Returns the reason code if the root cause is an error of libssl; otherwise null. .NET keeps OpenSSL's packed error code as
+    /// HResult. In OpenSSL 3, its low 23 bits are the reason, and the bits above them name the library.
+    /// </summary>
     public static int? Of(Exception? error) => (error?.GetBaseException() as CryptographicException)?.HResult switch
     {
         { } code when code >> 23 == SslLibrary => code & 0x7fffff,
 
-        // OpenSSL 1.1 has a function code between the library and the reason.
+        // OpenSSL 1.1 has the library in the top 8 bits, then a function code, and the reason in the low 12 bits.
         { } code when code >> 24 == SslLibrary => code & 0xfff,
         _ => null,
     };

@@ -15,7 +15,7 @@ internal sealed class ParsedCertificate
     private const string RsaKey = "1.2.840.113549.1.1.1";
     private const string EllipticKey = "1.2.840.10045.2.1";
 
-    /// <summary>P-224, P-256, P-384 and P-521.</summary>
+    /// <summary>The OIDs of the supported elliptic curves: P-224, P-256, P-384 and P-521.</summary>
     private static readonly string[] s_curves = ["1.3.132.0.33", "1.2.840.10045.3.1.7", "1.3.132.0.34", "1.3.132.0.35"];
 
     private readonly int _version;
@@ -53,10 +53,10 @@ internal sealed class ParsedCertificate
 
     public X509Certificate2 Certificate { get; }
 
-    /// <summary>See <see cref="KeyOf"/>.</summary>
+    /// <summary>The encoded name of the subject in base64, for exact comparisons (see <see cref="KeyOf"/>).</summary>
     public string Subject { get; }
 
-    /// <summary>See <see cref="KeyOf"/>.</summary>
+    /// <summary>The encoded name of the issuer in base64, for exact comparisons (see <see cref="KeyOf"/>).</summary>
     public string Issuer { get; }
 
     public DateTime NotBefore { get; }
@@ -81,7 +81,7 @@ internal sealed class ParsedCertificate
     /// <summary>Whether the key is so long that the other side could waste processor time with it.</summary>
     public bool HasOversizedKey => RsaBits > MaxRsaBits;
 
-    /// <summary>The length of the key; 0 if it is not an RSA key.</summary>
+    /// <summary>The length of the RSA key's modulus in bits; 0 if it is not an RSA key.</summary>
     public int RsaBits { get; private set; }
 
     /// <summary>
@@ -104,7 +104,10 @@ internal sealed class ParsedCertificate
         }
     }
 
-    /// <summary>Returns why the certificate is invalid at any place in a path; otherwise null.</summary>
+    /// <summary>
+    /// Returns why the certificate is invalid wherever it stands in a path: it is outside its validity period, or has a critical
+    /// extension that is not evaluated. Returns null if neither is the case.
+    /// </summary>
     public string? GetError(DateTime now)
     {
         if (now < NotBefore || now > NotAfter)
@@ -117,7 +120,10 @@ internal sealed class ParsedCertificate
     }
 
     /// <summary>Returns why the certificate may not issue others; null if it may.</summary>
-    /// <param name="isAnchor">Whether it is trusted. Only then may it be of a version that cannot have the CA flag.</param>
+    /// <param name="isAnchor">
+    /// Whether it is a trust anchor. Only an anchor may issue certificates if it is older than X.509 version 3, and so cannot
+    /// have the CA flag.
+    /// </param>
     /// <param name="intermediates">The number of certificates between this one and the leaf.</param>
     public string? GetIssuerError(bool isAnchor, int intermediates)
     {
@@ -133,7 +139,10 @@ internal sealed class ParsedCertificate
     /// <summary>Whether the certificate allows an extended key usage. Without a list it allows all.</summary>
     public bool Allows(string usage) => _extendedUsages.Length == 0 || _extendedUsages.Any(id => id == usage || id == AnyUsage);
 
-    /// <summary>Whether both certify the same key for the same names, so that a path with both has a loop (RFC 4158).</summary>
+    /// <summary>
+    /// Whether this certificate and the other certify the same key for the same names, so that a path with both has a loop (RFC
+    /// 4158).
+    /// </summary>
     public bool IsSameEntity(ParsedCertificate other) => Subject == other.Subject && _key.AsSpan().SequenceEqual(other._key)
         && _encodedNames.AsSpan().SequenceEqual(other._encodedNames);
 

@@ -6,7 +6,9 @@ namespace Quorate.Transport.Tls;
 /// One depth-first search for a valid path from a certificate to a trust anchor (RFC 4158, spec 06 §10.8). The system's
 /// libraries commit to one issuer at each step, and fail if a renewed or cross-signed CA offers several.
 /// </summary>
-/// <param name="anchors">Returns the trusted certificates with a subject.</param>
+/// <param name="anchors">
+/// Returns the trusted certificates that have a given subject, in the form of <c>ParsedCertificate.KeyOf</c>.
+/// </param>
 /// <param name="intermediates">The certificates that the other side has sent with its own.</param>
 /// <param name="usage">The extended key usage that the whole path must allow.</param>
 internal sealed class PathBuilder(Func<string, IEnumerable<ParsedCertificate>> anchors,

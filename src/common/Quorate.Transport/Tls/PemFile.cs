@@ -7,7 +7,8 @@ namespace Quorate.Transport.Tls;
 
 /// <summary>
 /// Reads TLS files. An unreadable file causes an <see cref="IOException"/>, one with the wrong content a
-/// <see cref="PemException"/>. Both messages begin with Go's text, for which operators search, and name the file.
+/// <see cref="PemException"/>. The messages name the file. Where Go has the same error, they begin with its text, for which
+/// operators search.
 /// </summary>
 internal static class PemFile
 {
@@ -71,7 +72,10 @@ internal static class PemFile
         return found.Count > 0 ? found : throw new PemException($"{WithoutCertificate(Labels(text))} ({path})");
     }
 
-    /// <summary>Throws if a file ends within a block. Parsing would silently drop that certificate.</summary>
+    /// <summary>
+    /// Throws if a file ends within a PEM block, as one that is still being written does. Parsing would silently drop that
+    /// certificate.
+    /// </summary>
     public static void CheckComplete(string path, byte[] content)
     {
         ReadOnlySpan<char> rest = Decode(content);
@@ -108,7 +112,7 @@ internal static class PemFile
             : throw new PemException($"tls: failed to parse private key: it is a key for SSH, not for TLS ({path})");
     }
 
-    /// <summary>Returns the content of the first block with a label; null if there is none.</summary>
+    /// <summary>Returns the content of the first PEM block with the given label; null if there is none.</summary>
     public static byte[]? Block(string text, string label)
     {
         for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
@@ -164,7 +168,10 @@ internal static class PemFile
         }
     }
 
-    /// <summary>Decodes a text. Windows editors and shells may write UTF-16 with a byte order mark.</summary>
+    /// <summary>
+    /// Decodes a file as Latin-1, unless a byte order mark names another encoding. Windows editors and shells may write UTF-16
+    /// with such a mark.
+    /// </summary>
     public static string Decode(byte[] content)
     {
         using var reader = new StreamReader(new MemoryStream(content), Encoding.Latin1, detectEncodingFromByteOrderMarks: true);

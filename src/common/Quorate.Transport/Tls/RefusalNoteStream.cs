@@ -9,11 +9,11 @@ internal sealed class RefusalNoteStream(Stream connection) : Stream
     private uint _last;
 
     /// <summary>
-    /// The four bytes that a member sends before it closes the connection of a peer whose certificate it refuses: alert, zero,
-    /// fatal, bad_certificate. They stand in for a real TLS alert in two cases: the peer's address is checked only after the
-    /// handshake, and a peer that has refused this member too decrypts nothing more. The note is shorter than a TLS record
-    /// header, so other TLS libraries see only a closed connection. It is not authenticated, so use it only to explain a
-    /// connection that has already failed.
+    /// The four bytes that a member sends before it closes the connection of a peer whose certificate it refuses: 21 (alert), 0,
+    /// 2 (fatal) and 42 (bad_certificate). They stand in for a real TLS alert, for two reasons: the peer's address is checked
+    /// against its certificate only after the handshake, and a peer that has itself refused the member's certificate decrypts
+    /// nothing more. The note is shorter than a TLS record header, so other TLS libraries see only a closed connection. It is not
+    /// authenticated, so use it only to explain a connection that has already failed.
     /// </summary>
     public static ReadOnlyMemory<byte> Note { get; } = new byte[] { 21, 0, 2, 42 };
 

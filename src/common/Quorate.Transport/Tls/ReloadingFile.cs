@@ -2,7 +2,7 @@ namespace Quorate.Transport.Tls;
 
 /// <summary>
 /// A file that may be replaced while a program runs. It is read at every use, and parsed if it has changed. While it is missing,
-/// half written or invalid, its last good content stays in use.
+/// half written or invalid, its last good content stays in use. A pipe is read only once.
 /// </summary>
 internal sealed class ReloadingFile<T>
     where T : class
@@ -14,7 +14,10 @@ internal sealed class ReloadingFile<T>
     private byte[] _content;
     private T _value;
 
-    /// <param name="parse">Gets the content, and the value in use if there is one. Throws an <see cref="IOException"/>.</param>
+    /// <param name="parse">
+    /// Parses the file's content. It also gets the value that is in use, or null the first time, and throws an
+    /// <see cref="IOException"/> to refuse the content.
+    /// </param>
     /// <exception cref="IOException">The file is unreadable or invalid now.</exception>
     public ReloadingFile(string path, Func<byte[], T?, T> parse)
     {

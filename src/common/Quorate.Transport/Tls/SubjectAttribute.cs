@@ -10,7 +10,10 @@ internal static class SubjectAttribute
     public const string CommonName = "2.5.4.3";
     public const string Unit = "2.5.4.11";
 
-    /// <summary>Returns a value for a log; null if there is none, or if it is malformed.</summary>
+    /// <summary>
+    /// Returns the attribute with the given OID; null if it is missing or malformed. That suits logs, where a malformed subject
+    /// is no reason to fail.
+    /// </summary>
     public static string? OrNull(X509Certificate2 certificate, string id)
     {
         try
@@ -23,7 +26,7 @@ internal static class SubjectAttribute
         }
     }
 
-    /// <summary>Returns the value; null if there is none, the last one if there are several.</summary>
+    /// <summary>Returns the attribute with the given OID; null if there is none, the last one if there are several.</summary>
     public static string? Of(X509Certificate2 certificate, string id)
     {
         string? found = null;
@@ -36,7 +39,8 @@ internal static class SubjectAttribute
                 AsnReader part = parts.ReadSequence();
                 if (part.ReadObjectIdentifier() == id)
                 {
-                    // CAs put "*" and "&" into printable strings, which Go accepts and .NET does not.
+                    // CAs put "*" and "&" into printable strings, which Go accepts and .NET does not. So their bytes are decoded
+                    // here without a check.
                     var type = (UniversalTagNumber)part.PeekTag().TagValue;
                     found = type == UniversalTagNumber.PrintableString ? Encoding.Latin1.GetString(part.PeekContentBytes().Span)
                         : part.ReadCharacterString(type);

@@ -4,8 +4,9 @@ using System.Security.Cryptography.X509Certificates;
 namespace Quorate.Transport.Tls;
 
 /// <summary>
-/// The CAs of the operating system. On Linux they are a list like any other. Windows and macOS fetch roots on demand and attach
-/// conditions to them, so there the system's verdict counts, as it does for Go.
+/// The CAs of the operating system. On Linux they are read into a list, against which chains are verified as for a CA file.
+/// Windows and macOS fetch roots on demand and attach conditions to them, so there the system's verdict counts, as it does for
+/// Go.
 /// </summary>
 internal static class SystemTrust
 {
@@ -15,7 +16,9 @@ internal static class SystemTrust
     private static TrustAnchors? s_anchors;
     private static long s_readAt;
 
-    /// <summary>Returns the CAs of a Linux system, and those that the user has added through .NET.</summary>
+    /// <summary>
+    /// Returns the CAs of a Linux system, and those that the user has added through .NET. They are cached for a minute.
+    /// </summary>
     public static TrustAnchors Read()
     {
         lock (s_lock)
@@ -24,7 +27,8 @@ internal static class SystemTrust
             {
                 MissingHomeWorkaround.Ensure();
 
-                // .NET splits the system's bundle into two stores, by whether a certificate is self-signed.
+                // .NET splits the system's bundle into two stores, Root for self-signed certificates and CertificateAuthority for
+                // the others, so both are read.
                 s_anchors = new TrustAnchors([.. Read(StoreName.Root, StoreLocation.LocalMachine)
                     .Concat(Read(StoreName.CertificateAuthority, StoreLocation.LocalMachine))
                     .Concat(Read(StoreName.Root, StoreLocation.CurrentUser))]);

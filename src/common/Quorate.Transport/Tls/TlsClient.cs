@@ -33,14 +33,18 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     public Func<X509Certificate2, string?>? Check { get; init; }
 
     /// <summary>
-    /// Called for each server with its host, its certificate, and the reason if it is refused; otherwise the reason is null.
+    /// Called after each check of a server's certificate, with the host, the certificate, and the reason for refusing it, which
+    /// is null if it is accepted.
     /// </summary>
     public Action<string, X509Certificate2?, string?>? Checked { get; init; }
 
     /// <summary>Called with the host and the reason when a server refuses this client.</summary>
     public Action<string, string>? Refused { get; init; }
 
-    /// <summary>Gets an accepted server's certificates and its connection. The result is disposed when that closes.</summary>
+    /// <summary>
+    /// Called with the certificates and the connection of each server that is accepted. Its result is disposed when the TLS
+    /// stream closes.
+    /// </summary>
     public Func<IReadOnlyList<X509Certificate2>, Stream, IDisposable?>? Register { get; init; }
 
     /// <summary>Performs a TLS handshake on a connection.</summary>
@@ -73,7 +77,8 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
 
             await stream.DisposeAsync().ConfigureAwait(false);
 
-            // In TLS 1.2, members refuse a certificate during the handshake.
+            // In TLS 1.2, a member refuses the client's certificate during the handshake, so its alert arrives here. In TLS 1.3
+            // it arrives with the first read, where AlertAwareSslStream reports it.
             if (TlsAlert.CodeOf(error) is { } alert && TlsAlert.IsAboutCertificate(alert))
             {
                 Refused?.Invoke(host, TlsAlert.Describe(alert));

@@ -5,7 +5,10 @@ namespace Quorate.Transport.Tls;
 /// <summary>Adapts the wanted versions of TLS to the operating system.</summary>
 internal static class TlsVersions
 {
-    /// <summary>On macOS, .NET has no TLS 1.3, so it is left out if TLS 1.2 is allowed too.</summary>
+    /// <summary>
+    /// Returns the versions to enable. On macOS, .NET has no TLS 1.3, so only TLS 1.2 is enabled there if it is among the wanted
+    /// versions.
+    /// </summary>
     public static SslProtocols Available(SslProtocols wanted) =>
         OperatingSystem.IsMacOS() && wanted.HasFlag(SslProtocols.Tls12) ? SslProtocols.Tls12 : wanted;
 }

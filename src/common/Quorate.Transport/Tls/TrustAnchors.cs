@@ -11,8 +11,8 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
     private const int MaxCachedChains = 1024;
 
     /// <summary>
-    /// The maximum total size of the CA names that a server announces, because Java clients refuse handshake messages above 32
-    /// KiB.
+    /// The maximum total size of the CA names that a server lists in the handshake, in bytes. If they are larger, it lists none,
+    /// because Java clients refuse handshake messages above 32 KiB.
     /// </summary>
     private const int MaxAnnouncedBytes = 32_000;
 
@@ -29,8 +29,8 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
     public X509Certificate2Collection Certificates => certificates;
 
     /// <summary>
-    /// The CAs that a server names in the handshake, so that a client with several keys can choose; null for none. Windows can
-    /// name only those of a system store.
+    /// The CAs that a server names in the handshake, so that a client with several keys can choose. Null if their names exceed
+    /// <c>MaxAnnouncedBytes</c>, and on Windows, which can name only the CAs of a system store.
     /// </summary>
     public SslCertificateTrust? Announcement => field ??= (OperatingSystem.IsLinux() || OperatingSystem.IsMacOS())
         && certificates.Sum(each => sizeof(ushort) + each.SubjectName.RawData.Length) <= MaxAnnouncedBytes

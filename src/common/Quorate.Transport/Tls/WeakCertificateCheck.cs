@@ -5,7 +5,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Transport.Tls;
 
-/// <summary>Detects own certificates whose RSA keys or signatures are so weak that every handshake would fail.</summary>
+/// <summary>
+/// Detects whether a certificate that this program is to present has an RSA key or a signature so weak that every handshake would
+/// fail.
+/// </summary>
 internal static class WeakCertificateCheck
 {
     private const int SafeBits = 2048;
@@ -53,7 +56,10 @@ internal static class WeakCertificateCheck
         return Begin(wire, server => server.AuthenticateAsServer(options));
     }
 
-    /// <summary>Returns whether a handshake got as far as waiting for the other side, which never responds.</summary>
+    /// <summary>
+    /// Returns whether a handshake got as far as waiting for the other side. Nobody responds on the memory stream, so such a
+    /// handshake fails with an <c>IOException</c> at the stream's end.
+    /// </summary>
     private static bool Begin(MemoryStream wire, Action<SslStream> handshake)
     {
         using var stream = new SslStream(wire, leaveInnerStreamOpen: true);

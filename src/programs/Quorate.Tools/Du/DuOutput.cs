@@ -5,7 +5,7 @@ using Quorate.Protocol.SpaceUse;
 namespace Quorate.Tools.Du;
 
 /// <summary>Formats the result of "du".</summary>
-/// <param name="format">simple, table or json.</param>
+/// <param name="format">The output format: "simple", "table" or "json".</param>
 internal sealed class DuOutput(SpaceResponse response, string format, bool isHex = false)
 {
     /// <summary>The estimated space of a lease in the database: a row of about 40 bytes, on pages that are half full.</summary>
@@ -32,7 +32,8 @@ internal sealed class DuOutput(SpaceResponse response, string format, bool isHex
     private static string Percent(long part, long whole) => $"{Math.Round(100.0 * part / Math.Max(whole, 1))}%";
 
     /// <summary>
-    /// Returns the lines for a prefix, for the listed entries under it, and for the space that those entries do not explain.
+    /// Returns the lines for a prefix and the prefixes inside it, which it takes from the front of <c>following</c> while they
+    /// are at the given level. In the simple format, a last line shows the space that those do not account for.
     /// </summary>
     private List<string[]> Tree(SpaceRow parent, string name, int level, Queue<SpaceRow> following)
     {

@@ -6,7 +6,9 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>changes: lists the changes of the keys with a prefix, so that the operator finds the revision of a mistake.</summary>
+/// <summary>
+/// The command "changes". It lists the changes of the keys with a prefix, so that the operator finds the revision of a mistake.
+/// </summary>
 internal sealed class ChangesCommand(PrefixCommandContext context)
 {
     private const int MaxCompactions = 10;

@@ -14,7 +14,7 @@ internal sealed class ChangesOutput(CommandStreams terminal, bool isJson, bool s
     private string _start = "";
     private string? _history;
 
-    /// <summary>The revision of the last change; 0 before the first one.</summary>
+    /// <summary>The revision of the last change that was added; 0 before the first one.</summary>
     public long Revision { get; private set; }
 
     private long Count => _counts[0] + _counts[1] + _counts[2];

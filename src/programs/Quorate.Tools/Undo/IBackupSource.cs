@@ -8,7 +8,10 @@ internal interface IBackupSource
 {
     void ListChanges(ByteString prefix, RevisionOrTime start, RevisionOrTime end, ChangesOutput output);
 
-    /// <summary>Finds the state to go back to, and the flags that select the same part of the backup again.</summary>
+    /// <summary>
+    /// Finds the state in the backup that an undo is to go back to. It also returns flags for a suggested command line, which
+    /// select the same part of the backup again.
+    /// </summary>
     /// <exception cref="OtherClusterException">The backup is of another cluster, and the flags do not allow that.</exception>
     Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefixClient live, RequestedUndoTarget choice,
         PlanOutput output,

@@ -3,7 +3,10 @@ using Quorate.Protocol;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>What a plan does with keys whose own lease cannot be used.</summary>
+/// <summary>
+/// What an undo or an import does with keys whose original lease cannot be used: it skips them, or if <c>Writes</c> is set,
+/// writes them with a new lease or without one.
+/// </summary>
 /// <param name="NewTtl">The TTL of one new lease for these keys; null if they get none.</param>
 internal readonly record struct LeasePolicy(bool Writes, TimeSpan? NewTtl)
 {

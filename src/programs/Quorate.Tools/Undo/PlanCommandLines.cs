@@ -12,14 +12,20 @@ internal sealed class PlanCommandLines(PrefixCommandContext context)
         CommonFlags.Help,
     ];
 
-    /// <summary>The command that writes the plan that was shown, and nothing else.</summary>
+    /// <summary>
+    /// Returns the command line that performs the writes that an undo or an import has just shown. It has the user's flags, and
+    /// --yes.
+    /// </summary>
     /// <param name="replaced">
     /// The given flags to leave out, because <paramref name="added"/> replaces them with flags that identify this very plan.
     /// </param>
     public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
         [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
 
-    /// <summary>The command that undoes the changes after a revision, up to another one if that is not 0.</summary>
+    /// <summary>
+    /// Returns an "undo" command line that puts a prefix back to a revision. Unless <c>until</c> is 0, it undoes only the changes
+    /// up to and including that revision.
+    /// </summary>
     public string Reverse(ByteString prefix, long revision, long until) => Format("undo",
     [
         .. Given(ConnectionFlags.Define()), .. (string[])(prefix.IsEmpty ? ["--all-keys"] : []), $"--revision={revision}",

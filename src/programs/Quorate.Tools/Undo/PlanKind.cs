@@ -3,12 +3,13 @@ using Quorate.Admin.Undo;
 namespace Quorate.Tools.Undo;
 
 /// <summary>
-/// The wording and the one rule in which an undo and an import differ. Otherwise they share the code for plans.
+/// The wording and the one rule in which an undo and an import differ. Both compute a plan, which is a list of keys to create,
+/// update, delete or skip, and share the code that shows and writes it.
 /// </summary>
 /// <param name="Command">The name of the command.</param>
 /// <param name="Source">Where the new values are, as in "made permanent, as in the file".</param>
-/// <param name="WhyNoLease">Why a key cannot keep its lease.</param>
-/// <param name="SpaceAdvice">What to know when the plan does not fit.</param>
+/// <param name="WhyNoLease">Why a key cannot keep its lease, in words that continue "because the lease".</param>
+/// <param name="SpaceAdvice">The advice to print if the writes would exceed the cluster's quota or a limit.</param>
 /// <param name="NeedsAllToFit">
 /// Whether a key that is too large stops the whole plan. An undo skips such a key instead, so that it restores as much as it can.
 /// </param>

@@ -6,7 +6,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Tools.Undo;
 
 /// <summary>Prints the plan of an undo or an import, and its result, as text or as JSON.</summary>
-/// <param name="newLeaseTtl">The TTL of the new lease for keys whose own lease has ended; null if they get no lease.</param>
+/// <param name="newLeaseTtl">The TTL of the new lease for keys that cannot keep their own; null if they get no lease.</param>
 internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
     private readonly long[] _planned = new long[Enum.GetValues<UndoAction>().Length];
@@ -17,7 +17,10 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
 
     public long Written { get; private set; }
 
-    /// <summary>The steps that the plan was to write, and that had to be skipped.</summary>
+    /// <summary>
+    /// The number of planned writes that had to be skipped while writing. Keys that the plan already showed as skipped do not
+    /// count.
+    /// </summary>
     public long Skipped { get; private set; }
 
     private long Writes => Planned(UndoAction.Create) + Planned(UndoAction.Update) + Planned(UndoAction.Delete);
@@ -32,7 +35,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         terminal.Output.Flush();
     }
 
-    /// <summary>Removes the line with the progress, and writes all output that waits.</summary>
+    /// <summary>Erases the progress line, and flushes standard output.</summary>
     public void Flush()
     {
         ShowProgress("");
@@ -112,7 +115,9 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
-    /// <summary>Counts a step that was to be written, and prints it if it was skipped.</summary>
+    /// <summary>
+    /// Counts the outcome of a planned write. A step that no longer has <c>Writes</c> was skipped by the writer, and is printed.
+    /// </summary>
     public void ShowDone(UndoStep step)
     {
         if (step.Writes)
@@ -223,7 +228,9 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         };
     }
 
-    /// <summary>The lease of a key before and after a step; empty if it has none in both.</summary>
+    /// <summary>
+    /// Describes a key's lease before a step (<c>Now</c>) and after it (<c>Then</c>); empty if neither state has a lease.
+    /// </summary>
     private string Leases(UndoStep step)
     {
         string? before = step.Now is null ? null : LeaseName(step.Now.Lease);

@@ -3,7 +3,10 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>Shows the plan of an undo or an import, checks that it fits, asks for confirmation, and writes it.</summary>
+/// <summary>
+/// Shows the plan of an undo or an import, which is its list of writes, checks that the cluster has room for it, asks for
+/// confirmation, and writes it.
+/// </summary>
 internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases) : IDisposable
 {
     public static readonly Flag<bool> DryRun = Flag.Boolean("dry-run",
@@ -42,7 +45,9 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         Output.Flush();
     }
 
-    /// <param name="repeat">The command that writes the same steps.</param>
+    /// <param name="repeat">
+    /// The command line that writes the same steps, which is suggested after a dry run and for an interrupted run.
+    /// </param>
     /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
     public async Task<int> ApplyAsync(LivePrefixClient live, string repeat, CancellationToken cancellation)
     {
@@ -66,7 +71,8 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
         if (!IsUnattended)
         {
-            // Nobody has agreed to a write yet, so this check only reads. WriteAsync repeats it exactly.
+            // Nobody has agreed to a write yet, so the size of the largest step is tested with a request that only reads. That is
+            // less exact, so WriteAsync tests it again with a write request.
             await CheckLargestAsync(writer, onlyReads: true, cancellation).ConfigureAwait(false);
         }
 

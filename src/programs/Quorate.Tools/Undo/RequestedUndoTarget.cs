@@ -8,12 +8,15 @@ namespace Quorate.Tools.Undo;
 /// <summary>
 /// The earlier state that the user has asked an undo to go back to, before it is looked up in the cluster or a backup.
 /// </summary>
-/// <param name="Moment">Has either a revision or a time.</param>
-/// <param name="Until">The last revision to undo; 0 for all.</param>
-/// <param name="Head">The cluster and its revision when the state was chosen.</param>
+/// <param name="Moment">The state to go back to, as either a revision or a time.</param>
+/// <param name="Until">The last revision to undo; 0 to undo all changes up to the present.</param>
+/// <param name="Head">A response header with the cluster's ID and its current revision, read just before planning.</param>
 internal sealed record RequestedUndoTarget(RevisionOrTime Moment, long Until, ResponseHeader Head)
 {
-    /// <param name="isUnattended">Whether nobody will review the plan.</param>
+    /// <param name="isUnattended">
+    /// Whether --yes was given, so that nobody reviews the planned writes. A time for which fewer than a majority of members
+    /// report a revision is then an error, and not only a warning.
+    /// </param>
     /// <exception cref="CommandException">The cluster has no such state.</exception>
     public async Task<UndoTarget> FromClusterAsync(LivePrefixClient live, PlanOutput output, bool isUnattended,
         CancellationToken cancellation)

@@ -2,7 +2,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>A point in the revision history. At most one of its parts is given.</summary>
+/// <summary>A point in a cluster's history, given as a revision or as a time. Both are null if the user gave neither.</summary>
 internal readonly record struct RevisionOrTime(long? Revision, DateTimeOffset? Time)
 {
     /// <summary>Declares a flag for a revision. Its value is null if it is not given.</summary>

@@ -17,26 +17,35 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
     private const int SecondsBetweenMarks = 5;
     private readonly List<(long Seconds, long Revision)> _marks = Merge(members);
 
-    /// <summary>Asks all endpoints. If none answers, no time is known.</summary>
+    /// <summary>
+    /// Fetches the marks (pairs of a time and a revision) from all endpoints of the client. An endpoint that does not answer
+    /// contributes none, which is no error.
+    /// </summary>
     public static async Task<RevisionTimes> ReadAsync(EtcdClient client, CancellationToken cancellation) => new([.. await Task
         .WhenAll(client.Options.Endpoints.Select(endpoint => AskAsync(client, endpoint, cancellation))).ConfigureAwait(false)]);
 
-    /// <summary>The number of members whose marks reach back to a time.</summary>
+    /// <summary>The number of endpoints that have reported a revision from before the given time.</summary>
     public int MembersAt(DateTimeOffset time) => members.Count(own => own.Any(mark => mark.Seconds < time.ToUnixTimeSeconds()));
 
-    /// <summary>Whether there are marks, but only from after a time.</summary>
+    /// <summary>Whether revisions with times are known, but none from before the second of the given time.</summary>
     public bool BeginAfter(DateTimeOffset time) => _marks.Count > 0 && _marks[0].Seconds >= time.ToUnixTimeSeconds();
 
     /// <summary>The last revision that was certainly made before a time.</summary>
     /// <exception cref="CommandException">The marks do not reach back to that time.</exception>
     public long Before(DateTimeOffset time) => LastBefore(time.ToUnixTimeSeconds()) ?? throw Unknown(time);
 
-    /// <summary>The last revision that may have been made by a time.</summary>
+    /// <summary>
+    /// The last revision that may have been made by a time. Members record their revision only every five seconds, so this looks
+    /// at the records up to five seconds after that time.
+    /// </summary>
     /// <exception cref="CommandException">The marks do not reach back to that time.</exception>
     public long Around(DateTimeOffset time) =>
         LastBefore(time.ToUnixTimeSeconds() + SecondsBetweenMarks + 1) ?? throw Unknown(time);
 
-    /// <summary>A time up to five seconds after the revision was made; null if it is not known.</summary>
+    /// <summary>
+    /// The time of the first mark that has reached a revision, which is normally up to five seconds after the revision was made.
+    /// Null unless one mark is below the revision and one has reached it.
+    /// </summary>
     public DateTimeOffset? TimeOf(long revision)
     {
         int low = 0, high = _marks.Count;

@@ -5,7 +5,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>undo: puts the keys with a prefix back to an earlier state, in the running cluster.</summary>
+/// <summary>The command "undo". It puts the keys with a prefix back to an earlier state, in the running cluster.</summary>
 internal sealed class UndoCommand(PrefixCommandContext context)
 {
     private static readonly Flag<long?> s_revision =

@@ -3,7 +3,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>Values in one line of a terminal: quoted, with escapes, and shortened.</summary>
+/// <summary>Formats values for one line of a terminal: quoted, with escapes, and shortened.</summary>
 internal static class ValueText
 {
     private const int ShownBytes = 60;
@@ -11,7 +11,10 @@ internal static class ValueText
 
     public static string Of(ByteString value) => From(value, 0);
 
-    /// <summary>Shows two values at the first place where they differ.</summary>
+    /// <summary>
+    /// Formats a change as "before -> after", or only one value if both are equal. Long values are cut to a part that includes
+    /// their first difference.
+    /// </summary>
     public static string OfChange(ByteString before, ByteString after)
     {
         int same = before.Span.CommonPrefixLength(after.Span);

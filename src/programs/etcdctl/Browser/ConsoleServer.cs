@@ -10,8 +10,9 @@ using Quorate.WebConsole;
 namespace Quorate.Etcdctl.Browser;
 
 /// <summary>
-/// Serves the console on the loopback address. Every path begins with a random token. A cookie would not do, because browsers
-/// send it to all ports of a host. The pages send no Referer, and can load nothing from other origins.
+/// Serves the web console on the loopback address. Every path begins with a random token, which keeps other local users out. A
+/// cookie would not do, because browsers send it to all ports of a host. The pages send no Referer, and can load nothing from
+/// other origins.
 /// </summary>
 internal sealed class ConsoleServer : IDisposable
 {
@@ -24,7 +25,7 @@ internal sealed class ConsoleServer : IDisposable
     private readonly MemberHttpFetcher _documents;
     private bool? _isRoot;
 
-    /// <param name="port">0 for a free one.</param>
+    /// <param name="port">The TCP port to listen on; 0 to choose a free one.</param>
     /// <param name="flags">The connection flags to include in the etcdctl commands that the pages show.</param>
     public ConsoleServer(EtcdClient client, int port, bool isReadOnly, IReadOnlyList<string> flags)
     {
@@ -90,7 +91,7 @@ internal sealed class ConsoleServer : IDisposable
         }
         catch (Exception error) when (error is SocketException or HttpListenerException)
         {
-            // The printed URL works without that name.
+            // Serving "localhost" is optional, because the URL that is printed has 127.0.0.1.
         }
     }
 
@@ -167,7 +168,8 @@ internal sealed class ConsoleServer : IDisposable
 
     /// <summary>
     /// Finds out whether the user is root by listing the users, which only root may do. That call adds an entry to the Raft log,
-    /// so its result is cached.
+    /// so its result is cached. While the answer is unknown, for lack of a leader or after a transient error, this returns true;
+    /// the members still check every call.
     /// </summary>
     private async Task<bool> IsRootAsync()
     {

@@ -7,8 +7,8 @@ using Quorate.WebConsole;
 namespace Quorate.Etcdctl.Browser;
 
 /// <summary>
-/// Turns the pages' calls of the JSON gateway into gRPC calls. The members' own gateway may be off, and refuses users who are
-/// identified by a certificate.
+/// Turns the JSON gateway calls of the web console's pages into gRPC calls. The members' own gateway may be off, and refuses
+/// users who are identified by a certificate.
 /// </summary>
 internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
 {
@@ -42,7 +42,9 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         }
     }
 
-    /// <summary>Connects a WebSocket to a stream, until either ends.</summary>
+    /// <summary>
+    /// Connects a page's WebSocket to a bidirectional gRPC stream, and converts between JSON and protobuf, until either ends.
+    /// </summary>
     public async Task StreamAsync(HttpListenerContext http, string path, CancellationToken stop)
     {
         using WebSocket socket = (await http.AcceptWebSocketAsync(null)).WebSocket;
@@ -95,7 +97,8 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
             }
             catch (RpcException error) when (mayRetry && client.TryReauthenticate(error.Status.Detail))
             {
-                // The token has expired.
+                // The member has refused the credentials as outdated before any response was forwarded. The loop repeats the call
+                // once, with renewed credentials.
             }
         }
     }

@@ -6,13 +6,16 @@ namespace Quorate.Etcdctl.Browser;
 
 /// <summary>
 /// Fetches what a member serves only over HTTP, such as its metrics. It stays with one member while that responds, because the
-/// pages compute rates from consecutive values, which must come from the same member.
+/// web console's pages compute rates from consecutive values, which must come from the same member.
 /// </summary>
 internal sealed class MemberHttpFetcher(ClusterConnection client)
 {
     private EndpointAddress? _address;
 
-    /// <summary>Returns null for a path that the pages do not use, or that the member does not serve.</summary>
+    /// <summary>
+    /// Returns the document at a path; null if the console's pages do not use that path, or if the member does not serve it,
+    /// refuses the request or does not respond.
+    /// </summary>
     public async Task<byte[]?> GetAsync(string path, CancellationToken stop)
     {
         for (int attempt = 0; attempt < 2 && path is "/metrics" or "/quorate/load" or "/quorate/revisions"; attempt++)

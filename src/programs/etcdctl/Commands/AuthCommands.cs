@@ -444,7 +444,9 @@ internal static class AuthCommands
             : throw CommandException.BadArguments("given passwords are different");
     }
 
-    /// <summary>Returns the arguments. Throws the error unless there are exactly that many.</summary>
+    /// <summary>
+    /// Returns the command's arguments if there are exactly <c>count</c>; otherwise throws a usage error with the given message.
+    /// </summary>
     private static IReadOnlyList<string> Require(CtlContext context, int count, string error) =>
         context.Arguments.Count == count ? context.Arguments : throw CommandException.BadArguments(error);
 
