@@ -15,8 +15,8 @@ public sealed partial class AuthStore
     private const string NoPasswordUser = "auth: authentication failed, password was given for no password user";
 
     /// <summary>
-    /// Returns the base64 of a password's bcrypt hash, which goes into the log instead of the password. This is slow on purpose,
-    /// so the applier thread must not call it.
+    /// Returns the base64 of a password's bcrypt hash, which goes into the log instead of the password. Hashing is slow on
+    /// purpose, so the thread that applies log entries must not call this method.
     /// </summary>
     public string HashPassword(string password)
     {
@@ -29,8 +29,9 @@ public sealed partial class AuthStore
     }
 
     /// <summary>
-    /// Like the other overload, for the new password of an existing user. If the password and the bcrypt cost are unchanged, it
-    /// returns the stored hash instead of one with a new salt, so that the user's watches continue.
+    /// Returns the base64 of a bcrypt hash for the new password of an existing user. If the password and the bcrypt cost are
+    /// unchanged, it returns the stored hash instead of one with a new salt, because a different hash would end the user's
+    /// watches.
     /// </summary>
     internal string HashPassword(string name, string password)
     {
@@ -81,12 +82,15 @@ public sealed partial class AuthStore
             throw new AuthException(NoPasswordUser);
         }
 
-        // Users without a password and unknown users must take the same time as others. Otherwise the time would reveal which
-        // users exist.
+        // For an unknown user or an empty stored hash, return a dummy hash, so that the login fails as slowly as one with a wrong
+        // password. A quick failure would reveal which users exist.
         return user is { Password.IsEmpty: false } ? user.Password.ToStringUtf8() : UnmatchableHash;
     }
 
-    /// <summary>A string in the format of a hash that matches no password, with the configured cost.</summary>
+    /// <summary>
+    /// A dummy in the format of a bcrypt hash with the configured cost. It matches no password, but a comparison with it takes as
+    /// long as one with a real hash of that cost.
+    /// </summary>
     internal string UnmatchableHash =>
         string.Create(CultureInfo.InvariantCulture, $"$2a${_options.BcryptCost:00}${new string('.', 53)}");
 
@@ -97,7 +101,10 @@ public sealed partial class AuthStore
     public string NewTokenPrefix() => _tokens.NewPrefix();
 
     /// <summary>Applies the log entry of a login, and returns its token.</summary>
-    /// <param name="index">The consistent index before the entry (spec 04 §7.6).</param>
+    /// <param name="index">
+    /// The log index that becomes part of a simple token: that of the entry before the login, or of the login itself if the
+    /// cluster has members of etcd 3.4 (spec 04 §7.6).
+    /// </param>
     public AuthenticateResponse Authenticate(InternalAuthenticateRequest request, ulong index)
     {
         AuthView view = View;
@@ -115,18 +122,18 @@ public sealed partial class AuthStore
         return new AuthenticateResponse { Token = _tokens.Assign(request.Name, request.SimpleToken, index, view.Revision) };
     }
 
-    /// <summary>Returns the user of a token. Throws an error if the token is unknown.</summary>
+    /// <summary>Returns the user of a token. Throws an error if the token is unknown, expired or otherwise invalid.</summary>
     public AuthInfo Resolve(string token)
     {
-        // Read the view before the token. The applier deletes a token before it publishes the view that revokes it, so a token
-        // that is found is valid in this view. In the other order, a revoked token could be paired with a newer view, and pass
-        // its checks.
+        // Read the view before the token. The applier deletes a revoked simple token before it publishes the view that revokes
+        // it, so a token that is still found is valid in this view. In the other order, a revoked token could be paired with a
+        // newer view, and pass the permission checks.
         AuthView view = View;
         (string user, ulong revision) = _tokens.Resolve(token, view.Revision) ?? throw EtcdErrors.InvalidAuthToken;
         return _tokens is SimpleTokens ? view.Identify(user) : new AuthInfo(user, revision);
     }
 
-    /// <summary>Returns the user that a verified certificate names.</summary>
+    /// <summary>Identifies a caller by the user name in its client certificate, which must have been verified already.</summary>
     internal AuthInfo ResolveCertified(string name) => View.Identify(name);
 
     /// <summary>
@@ -136,17 +143,24 @@ public sealed partial class AuthStore
     internal AuthInfo? Renew(AuthInfo? caller) =>
         caller is not null && View is var view && view.Upholds(caller) ? view.Identify(caller.Username) : null;
 
-    /// <summary>Returns the name of a token's user; null if the token is unknown, or auth is off.</summary>
+    /// <summary>Returns the name of a token's user; null if the token is not valid, or auth is off.</summary>
     public string? UserOfToken(string token) => IsEnabled ? _tokens.Resolve(token, Revision)?.User : null;
 
-    /// <summary>Returns the log index that must be applied before this member can know a token; 0 for none.</summary>
+    /// <summary>
+    /// Returns the log index in a simple token, which is that of its login or of the entry before. A member that has not applied
+    /// the login yet does not know the token. Returns 0 for a JWT or a malformed token.
+    /// </summary>
     public ulong IndexOfToken(string token) => _tokens.IndexOf(token);
 
     /// <summary>
-    /// Returns the hash to store for a password in a log entry. A hash that is not base64 is refused with the message of etcd
-    /// 3.5.30.
+    /// Returns the hash to store for a password in a log entry. That is <c>hashed</c>, decoded from base64, or a new hash of the
+    /// plain password if <c>hashed</c> is empty. Invalid base64 is refused with the message of etcd 3.5.30, although that message
+    /// describes another error.
     /// </summary>
-    /// <param name="storesAny">Whether to ignore such a hash instead, like etcd 3.4, which does not know the field.</param>
+    /// <param name="storesAny">
+    /// Whether to hash the plain password instead of refusing invalid base64, like etcd 3.4, which does not know the field with
+    /// the hash.
+    /// </param>
     private ByteString HashOf(string password, string hashed, bool storesAny)
     {
         if (hashed.Length > 0 && GoBase64.Decode(hashed) is { } hash)
@@ -170,7 +184,8 @@ public sealed partial class AuthStore
         catch (Exception error) when (error is BCrypt.Net.SaltParseException or ArgumentException or FormatException
             or IndexOutOfRangeException)
         {
-            // Clients can store any bytes as a hash.
+            // The stored hash is malformed, which is possible because clients can store any bytes as a hash. It matches no
+            // password.
             return false;
         }
     }

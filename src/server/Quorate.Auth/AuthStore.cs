@@ -43,14 +43,21 @@ public sealed partial class AuthStore
     public AuthView View => Volatile.Read(ref _view);
 
     /// <summary>
-    /// Raised on the applier thread after each change of users, roles or whether auth is enabled. Handlers must not block.
+    /// Raised on the applier thread after each change of users, roles or whether auth is enabled, and after they were reloaded
+    /// from a new database. Handlers must not block.
     /// </summary>
     public event Action? Changed;
 
-    /// <summary>Whether the cluster has version 3.7 or later, which judges empty ranges differently (spec 03 §6.6).</summary>
+    /// <summary>
+    /// Returns whether the cluster has version 3.7 or later. From that version on, etcd orders permissions with the same start by
+    /// their ends, which can change whether access to an empty key range is allowed (spec 03 §6.6).
+    /// </summary>
     internal Func<bool> OrdersByEnd { get; init; } = () => true;
 
-    /// <summary>The estimated memory of all users and roles in bytes, including the second copy that a snapshot needs.</summary>
+    /// <summary>
+    /// The estimated memory of all users and roles in bytes, including the second copy that is loaded when a snapshot is
+    /// installed.
+    /// </summary>
     internal long Bytes { get; private set; }
 
     internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
@@ -166,8 +173,9 @@ public sealed partial class AuthStore
     }
 
     /// <param name="storesAny">
-    /// Whether to behave like etcd 3.4, which stores the hash of any password. Later versions lock a user out whose new password
-    /// is empty, and leave users without a password unchanged (spec 03 §6.3).
+    /// Whether to behave like etcd 3.4, which stores the hash of any password. Later versions store an empty hash for an empty
+    /// password, which locks the user out, and store no password for a user who was created with the option <c>NoPassword</c>
+    /// (spec 03 §6.3).
     /// </param>
     public AuthUserChangePasswordResponse UserChangePassword(AuthUserChangePasswordRequest request, bool storesAny = false)
     {
@@ -245,7 +253,7 @@ public sealed partial class AuthStore
         Role role = RoleOf(View, request.Role);
         if (request.Role == AuthView.Root)
         {
-            // Root has every permission, although none is stored.
+            // The root role allows everything, whatever is stored for it, so report read and write access to all keys.
             response.Perm.Add(new Permission { PermType = Permission.Types.Type.Readwrite, RangeEnd = ByteString.CopyFrom(0) });
         }
         else
@@ -398,7 +406,8 @@ public sealed partial class AuthStore
     }
 
     /// <summary>
-    /// Publishes changed users or roles under the next auth revision, which outdates the tokens that contain an older one.
+    /// Stores the next auth revision, and publishes a changed view with it. That outdates all existing JWTs, because each
+    /// contains the revision at which it was issued.
     /// </summary>
     private void Change(AuthView view)
     {
@@ -428,7 +437,7 @@ public sealed partial class AuthStore
     private static Role RoleOf(AuthView view, string name) =>
         view.Roles.TryGetValue(name, out Role? role) ? role : throw EtcdErrors.RoleNotFound;
 
-    /// <summary>Throws an error if the permission is missing or its key range is invalid.</summary>
+    /// <summary>Returns the given permission. Throws an error if it is null or its key range is invalid.</summary>
     public static Permission CheckPermission(Permission? permission)
     {
         if (permission is null)

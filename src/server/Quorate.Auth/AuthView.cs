@@ -16,7 +16,10 @@ public sealed partial record AuthView(
 
     private readonly ConcurrentDictionary<string, RangePermissions> _permissions = new();
 
-    /// <summary>The revision at which auth was last disabled, which revokes all tokens; 0 if none is known.</summary>
+    /// <summary>
+    /// The auth revision at which auth was last disabled, which revokes all tokens. It is not stored, so it is 0 if auth has not
+    /// been disabled since the users and roles were loaded from the database.
+    /// </summary>
     internal ulong DisabledAt { get; init; }
 
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
@@ -29,9 +32,9 @@ public sealed partial record AuthView(
     internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };
 
     /// <summary>
-    /// Whether a caller that was identified in an earlier view still has the same password, and all the roles and permissions
-    /// that it had then. If so, every check that it has passed would still pass. Passwords are compared by reference, because
-    /// setting even the same one again revokes the user's tokens.
+    /// Whether a caller still has the password, roles and permissions of the view in which it was identified (its <c>Basis</c>),
+    /// and auth was not disabled in between. If so, every check that it has passed would still pass. Passwords are compared by
+    /// reference, because setting even the same one again revokes the user's tokens.
     /// </summary>
     internal bool Upholds(AuthInfo caller) => caller.Basis is { } basis && basis.Revision >= DisabledAt
         && basis.Users.TryGetValue(caller.Username, out User? before) && Users.TryGetValue(caller.Username, out User? now)
@@ -39,9 +42,9 @@ public sealed partial record AuthView(
         && before.Roles.All(role => now.Roles.Contains(role) && KeepsPermissions(basis, role));
 
     /// <summary>
-    /// Whether a role has this permission, and also another for the same range that allows something else. A grant is meant to
-    /// replace the permission for its range, but leaves such a duplicate if an earlier permission of the role starts at the same
-    /// key (spec 03 §6.2).
+    /// Whether a role has a read-only or write-only permission, and also a permission of another type for the same range, so that
+    /// it allows more than was granted. A grant is meant to replace the permission for its range, but leaves such a duplicate if
+    /// an earlier permission of the role starts at the same key (spec 03 §6.2).
     /// </summary>
     internal bool HasWiderDuplicate(string role, Permission granted) => granted.PermType != Permission.Types.Type.Readwrite
         && Roles.TryGetValue(role, out Role? found) && found.KeyPermission.Contains(granted)

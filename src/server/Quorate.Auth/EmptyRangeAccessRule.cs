@@ -15,7 +15,10 @@ internal sealed class EmptyRangeAccessRule
     private readonly Node? _byStart;
     private readonly Node? _byStartAndEnd;
 
-    /// <param name="permissions">In the order of the user's roles, and of each role's permissions.</param>
+    /// <param name="permissions">
+    /// The key ranges of a user's permissions, in the order of the user's roles and of each role's permissions. <c>Below</c> is
+    /// the exclusive end of a range, or null if it has no end.
+    /// </param>
     public EmptyRangeAccessRule(IEnumerable<(byte[] Start, byte[]? Below)> permissions)
     {
         foreach ((byte[] start, byte[]? below) in permissions)
@@ -37,7 +40,7 @@ internal sealed class EmptyRangeAccessRule
         _ => IsBelow(node.Start, end) && node.Children.Any(child => Allows(child, key, end)),
     };
 
-    /// <summary>Inserts a node below another one, and returns the new root of that subtree.</summary>
+    /// <summary>Inserts a node into the subtree at <c>top</c>, rebalances that subtree, and returns its new root.</summary>
     private static Node Insert(Node? top, Node added, bool ordersByEnd)
     {
         if (top is null)
@@ -69,7 +72,7 @@ internal sealed class EmptyRangeAccessRule
         return top;
     }
 
-    /// <summary>Rotates a node's child into its place, and returns the child.</summary>
+    /// <summary>Rotates a subtree so that the child on the given side becomes its root, and returns that child.</summary>
     private static Node Raise(Node node, int side)
     {
         Node child = node.Children[side]!;

@@ -56,7 +56,10 @@ public static class ForeignText
         return ByteString.CopyFrom(bytes.WrittenSpan);
     }
 
-    /// <summary>Whether a text has substitute characters, each pair of which stands for a byte that is not valid UTF-8.</summary>
+    /// <summary>
+    /// Whether a text has any of the characters U+FDD0 to U+FDDF, which this class uses in pairs to stand for bytes that are not
+    /// valid UTF-8.
+    /// </summary>
     public static bool IsIn(ReadOnlySpan<char> text) => text.ContainsAnyInRange(First, Last);
 
     /// <summary>
@@ -64,15 +67,21 @@ public static class ForeignText
     /// </summary>
     public static bool IsIn(IMessage message) => !Restore(message).AsSpan().SequenceEqual(message.ToByteArray());
 
-    /// <summary>Returns an encoded message with substitutes in its text fields, so that it can be parsed.</summary>
+    /// <summary>
+    /// Returns a copy of an encoded protobuf message in which each invalid UTF-8 byte of a text field is replaced by two
+    /// substitute characters, so that the message can be parsed.
+    /// </summary>
     /// <exception cref="InvalidProtocolBufferException">The message is malformed in another way.</exception>
     public static byte[] Substitute(byte[] message, MessageDescriptor type) =>
         Rewrite(message, type, text => ByteString.CopyFromUtf8(Decode(text.Span)), MaxDepth);
 
-    /// <summary>Encodes a message with the original bytes in its text fields.</summary>
+    /// <summary>
+    /// Encodes a protobuf message, and turns the substitute characters in its text fields back into the invalid UTF-8 bytes that
+    /// they stand for.
+    /// </summary>
     public static byte[] Restore(IMessage message)
     {
-        // In UTF-8, all substitutes begin with these two bytes.
+        // In UTF-8, all substitute characters begin with the bytes EF B7. A message without these bytes needs no rewriting.
         byte[] encoded = message.ToByteArray();
         return encoded.AsSpan().IndexOf((ReadOnlySpan<byte>)[0xef, 0xb7]) < 0
             ? encoded

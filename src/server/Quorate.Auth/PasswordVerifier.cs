@@ -12,14 +12,16 @@ namespace Quorate.Auth;
 internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, bool> matches)
 {
     /// <summary>
-    /// The maximum number of different passwords that may be compared quickly with a remembered or a pending one, without having
-    /// been hashed. A caller who gets no quick response knows that the guess was wrong. Without this limit it could cancel the
-    /// login at that point, and guess at the speed of the network. Beyond the limit, logins have to queue for hashing.
+    /// The maximum number of different passwords that may be compared quickly, without bcrypt, with a user's remembered password.
+    /// It also limits the number of different logins that may be pending in <c>_lines</c>. A caller who gets no quick response
+    /// knows that its guess was wrong, so without a limit it could cancel the login at that point, and guess at the speed of the
+    /// network. Beyond the limit, logins have to queue for hashing.
     /// </summary>
     public const int MaxUnhashed = 1024;
 
     /// <summary>
-    /// How long a success is remembered. The time counts from the hash computation, and later logins do not extend it.
+    /// How long a correct password is remembered. The time counts from the hash computation that verified it, and later logins
+    /// with that password do not extend it.
     /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(5);
 
@@ -68,8 +70,9 @@ internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, b
     }
 
     /// <summary>
-    /// Returns a keyed digest that identifies a login attempt. It includes the user's name, because all unknown users have the
-    /// same dummy hash. Their logins would otherwise wait in the same line, and that delay would reveal that they do not exist.
+    /// Returns a keyed digest that identifies a login attempt. Logins with the same digest run one at a time. The digest includes
+    /// the user's name, because all unknown users have the same dummy hash. Without the name their logins would wait for each
+    /// other, and that delay would reveal that the users do not exist.
     /// </summary>
     private UInt128 DigestOf(string user, string password, string hash)
     {
@@ -146,8 +149,8 @@ internal sealed class PasswordVerifier(TimeProvider time, Func<string, string, b
     }
 
     /// <param name="Unhashed">
-    /// The digests of other passwords that were compared with this success but not hashed, because their logins still wait or
-    /// were cancelled.
+    /// The digests of other passwords that were tried for this user and did not match the remembered one, but have not been
+    /// checked with bcrypt, because their logins still wait or were cancelled.
     /// </param>
     private sealed record Success(UInt128 Digest, ITimer Expiry, HashSet<UInt128> Unhashed);
 

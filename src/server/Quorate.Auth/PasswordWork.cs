@@ -4,8 +4,9 @@ using Quorate.Fairness;
 namespace Quorate.Auth;
 
 /// <summary>
-/// Computes password hashes, which are slow on purpose, on fewer threads than there are cores. Otherwise a few dozen logins would
-/// stop writes and elections for seconds. The threads have the normal priority: a lower one would also yield to other programs.
+/// Computes password hashes, which are slow on purpose, on one thread fewer than there are cores, but at least one. Without that
+/// limit, a few dozen logins would stop writes and elections for seconds. The threads have the normal priority, because with a
+/// lower one they would also yield to other programs.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class PasswordWork

@@ -11,10 +11,15 @@ namespace Quorate.Auth;
 /// </summary>
 internal sealed class PermissionSorter
 {
-    /// <summary>Parts up to this length are sorted by insertion.</summary>
+    /// <summary>
+    /// A part of the list with at most this many permissions is sorted by insertion instead of being partitioned.
+    /// </summary>
     private const int MaxShort = 12;
 
-    /// <summary>From this length on, a list that is nearly sorted is sorted by insertion too.</summary>
+    /// <summary>
+    /// A list with at least this many permissions is sorted entirely by insertion. etcd's quicksort does the same with a long
+    /// list that is nearly sorted, and here only the added permission is out of place.
+    /// </summary>
     private const int MinLong = 50;
 
     private readonly IList<Permission> _list;
@@ -62,7 +67,8 @@ internal sealed class PermissionSorter
             (int middle, bool isInPlace) = Partition(start, end, equalGoLeft: isSmallest);
             if (isSmallest)
             {
-                // All keys on the left are equal, so they are sorted.
+                // The pivot equals the element before this part, so no key in the part is smaller. All keys on the left therefore
+                // equal the pivot, and only the right side remains to be sorted.
                 start = middle + 1;
                 continue;
             }
@@ -85,7 +91,8 @@ internal sealed class PermissionSorter
     }
 
     /// <summary>
-    /// Hoare's partition around the first element. Returns the last index of the left part, and whether nothing had to move.
+    /// Partitions the elements from the index <c>pivot</c> up to the exclusive <c>end</c> around the first of them, by Hoare's
+    /// method. Returns the last index of the left part, and whether no element had to move.
     /// </summary>
     private (int Middle, bool IsInPlace) Partition(int pivot, int end, bool equalGoLeft)
     {
@@ -129,7 +136,10 @@ internal sealed class PermissionSorter
         return IsLess(third, smaller) ? smaller : third;
     }
 
-    /// <summary>Exchanges the three elements in the middle with others that Marsaglia's xorshift generator picks.</summary>
+    /// <summary>
+    /// Swaps the three elements in the middle of a part with elements of that part which Marsaglia's xorshift generator picks.
+    /// etcd's quicksort does this after an unbalanced partition.
+    /// </summary>
     private void Shuffle(int start, int length)
     {
         _isShuffled = true;

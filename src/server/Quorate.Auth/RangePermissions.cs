@@ -22,7 +22,9 @@ internal sealed class RangePermissions
         (_write, _emptyWrite) = (Join(write), new EmptyRangeAccessRule(write));
     }
 
-    /// <param name="ordersByEnd">Whether to judge an empty range as etcd 3.7 does, or as earlier versions do.</param>
+    /// <param name="ordersByEnd">
+    /// True to decide on a range that cannot contain any key as etcd 3.7 does; false to decide as earlier versions do.
+    /// </param>
     public bool MayRead(KeyRange range, bool ordersByEnd = true) => Covers(_read, _emptyRead, range, ordersByEnd);
 
     /// <inheritdoc cref="MayRead"/>
@@ -113,6 +115,6 @@ internal sealed class RangePermissions
         };
     }
 
-    /// <summary>Returns the smallest key above a key.</summary>
+    /// <summary>Returns the smallest key that sorts after the given one, which is that key followed by a zero byte.</summary>
     private static byte[] After(byte[] key) => [.. key, 0];
 }

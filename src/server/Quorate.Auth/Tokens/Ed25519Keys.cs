@@ -11,7 +11,10 @@ internal static class Ed25519Keys
     private const string Algorithm = "1.3.101.112";
     private const int KeySize = 32;
 
-    /// <summary>Loads a key pair or either key. A public key can be derived from the private one, so it may be missing.</summary>
+    /// <summary>
+    /// Loads the keys from the contents of their PEM files, one of which may be null. A missing public key is derived from the
+    /// private one. Without a private key, the result can verify but not sign.
+    /// </summary>
     public static JwtKeys Load(byte[]? publicKey, byte[]? privateKey)
     {
         byte[]? own = publicKey is null ? null : Read(publicKey, "PUBLIC KEY", PublicKey);

@@ -7,7 +7,7 @@ using System.Text;
 namespace Quorate.Auth.Tokens;
 
 /// <summary>Signs and verifies tokens with the keys from a member's files.</summary>
-/// <param name="Sign">Returns the signature of data; null if there is only a public key.</param>
+/// <param name="Sign">A function that returns the signature of data. It is null if there is only a public key.</param>
 /// <param name="Verify">Whether the second argument is a valid signature of the first.</param>
 internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], bool> Verify)
 {
@@ -98,7 +98,7 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         }
         catch (CryptographicException) when (PemEncoding.TryFind(text, out PemFields fields))
         {
-            // Some tools write PKCS #8 under an EC or RSA label.
+            // Some tools write a PKCS #8 key under a PEM label for EC or RSA keys, so try that format whatever the label says.
             key.ImportPkcs8PrivateKey(Convert.FromBase64String(text[fields.Base64Data]), out _);
         }
 
@@ -110,7 +110,7 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         }
     }
 
-    /// <summary>Reads a public key. The file may also contain a certificate, of which only the key is used.</summary>
+    /// <summary>Reads a public key from a PEM file, which holds either the key itself or a certificate with the key.</summary>
     private static T ReadPublic<T>(Func<T> create, Func<X509Certificate2, T?> keyOf, byte[] file)
         where T : AsymmetricAlgorithm
     {

@@ -145,6 +145,9 @@ internal sealed class JwtTokens : ITokenProvider
     private static TimeSpan ParseDuration(string text) =>
         Durations.TryParse(text, out TimeSpan value) ? value : throw new AuthException("auth: invalid auth options");
 
-    /// <summary>What a token says. The times are in seconds since 1970.</summary>
+    /// <summary>
+    /// The content of a verified token. It is valid from <c>Start</c> until just before <c>Expiry</c>, both in seconds since
+    /// 1970.
+    /// </summary>
     private sealed record Claims((string User, ulong Revision) Caller, double Start, double Expiry);
 }

@@ -2,7 +2,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Auth.Tokens;
 
-/// <summary>Used if no type of tokens is configured: every login fails.</summary>
+/// <summary>The token provider for an empty --auth-token. Every login fails, and no token is valid.</summary>
 internal sealed class NoTokens : ITokenProvider
 {
     public string NewPrefix() => throw EtcdErrors.AuthenticationFailed;

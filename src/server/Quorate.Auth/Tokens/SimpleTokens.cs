@@ -6,13 +6,13 @@ using System.Security.Cryptography;
 namespace Quorate.Auth.Tokens;
 
 /// <summary>
-/// Tokens of random letters and a log index. Every member stores all of them, and deletes a token that was not used for some time
-/// (spec 03 §6.4).
+/// Tokens that consist of random letters and a log index. Every member stores all of them, and deletes a token that was not used
+/// on that member for its time to live (spec 03 §6.4).
 /// </summary>
 /// <remarks>
-/// Logins are replicated, so a client that logs in for each call could fill the memory of all members at once. At the limit, a
-/// new token therefore replaces an old one of the user who has the most. No login is refused, and the client of the old token
-/// logs in again, as after its expiry. It is thread-safe, and resolving a token takes no lock.
+/// Logins are replicated, so a client that logs in for each call could fill the memory of all members at once. At the memory
+/// limit, a new token therefore replaces an old one of the user who has the most tokens. No login is refused, and the client of
+/// the old token logs in again, as after its expiry. The class is thread-safe, and resolving a token takes no lock.
 /// </remarks>
 /// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
 internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokenProvider
@@ -33,8 +33,8 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     private readonly Dictionary<string, Queue<Entry>> _byUser = [];
 
     /// <summary>
-    /// The longest queue in <c>_byUser</c>, from which a token is evicted at the limit. It is exact after a sweep, and updated
-    /// only at logins in between.
+    /// The queue in <c>_byUser</c> from which a login evicts a token at the memory limit. <c>RemoveWhere</c> sets it to the
+    /// longest queue. In between it is only an estimate, because a login compares it with just its own user's queue.
     /// </summary>
     private Queue<Entry> _longest = [];
     private int _count;
@@ -91,8 +91,8 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     }
 
     /// <summary>
-    /// Evicts tokens if they exceed their memory limit, which can fall at any time. Each is taken from the user who then has the
-    /// most.
+    /// Evicts up to <c>MaxTrimmed</c> tokens if the tokens exceed their memory limit, which can be lowered at any time. Each is
+    /// taken from the user who then has the most tokens.
     /// </summary>
     public void Trim()
     {
@@ -115,7 +115,10 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
     public void ForgetAll() => RemoveWhere(_ => true);
 
-    /// <summary>Evicts by the second-chance rule: a token that is still in use moves to the end of the queue.</summary>
+    /// <summary>
+    /// Evicts one token from a user's queue by the second-chance rule. A token whose <c>Uses</c> show that it is still in use
+    /// moves to the end of the queue instead, and is spared again only if it is used once more before its next turn.
+    /// </summary>
     private void Evict(Queue<Entry> queue)
     {
         for (int chances = queue.Count; queue.TryDequeue(out Entry? oldest); chances--)

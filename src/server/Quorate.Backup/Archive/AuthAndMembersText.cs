@@ -17,7 +17,7 @@ internal static class AuthAndMembersText
     private const string Members = "member ";
     private const string Users = "user ";
 
-    /// <summary>A quoted name or key with more characters is abbreviated.</summary>
+    /// <summary>The maximum length in characters of a name or key after quoting. A longer one is abbreviated.</summary>
     private const int MaxQuoted = 100;
 
     /// <summary>Separates the name from the properties in a line. A quoted name never contains a tab.</summary>
@@ -45,12 +45,16 @@ internal static class AuthAndMembersText
     public static ByteString AccountsDigest(AuthAndMembers state) => Digest(state, state.Lines.Where(line => !IsMember(line)));
 
     /// <summary>
-    /// Whether passwords may have changed unnoticed: the cluster has users, but reports no auth revision, as in etcd 3.4.
+    /// Whether passwords may have changed unnoticed: the cluster has users, but reports no auth revision, as in etcd 3.4. The
+    /// lines contain no passwords, so that revision is the only sign of a new one.
     /// </summary>
     public static bool HidesPasswordChanges(AuthAndMembers state) =>
         state.AuthRevision == 0 && state.Lines.Any(line => line.StartsWith(Users, StringComparison.Ordinal));
 
-    /// <summary>What was changed in users and roles from one state to a later one, a line for each.</summary>
+    /// <summary>
+    /// Describes how users, roles and the auth setting have changed from one state to a later one, with a line for each change.
+    /// Changes of members are left out.
+    /// </summary>
     public static IReadOnlyList<string> Compare(AuthAndMembers before, AuthAndMembers after)
     {
         Dictionary<string, string> old = Parse(before), present = Parse(after);

@@ -5,7 +5,8 @@ using Quorate.CommandLine;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// The series of a backup, as one listing of its store shows them. A running backup may add and delete files after the listing.
+/// All series of a backup, as one listing of its store shows them. A series is a part of a cluster's history without a gap. A
+/// running backup may add and delete files after the listing.
 /// </summary>
 internal sealed class BackupCatalog
 {
@@ -33,7 +34,10 @@ internal sealed class BackupCatalog
     /// <summary>All series, oldest first, including those that have expired.</summary>
     public IReadOnlyList<BackupSeries> All { get; }
 
-    /// <summary>The series that have not expired, oldest first.</summary>
+    /// <summary>
+    /// The series that have not wholly expired, oldest first. They still have a segment or a base snapshot, or a file whose name
+    /// shows that a segment was written.
+    /// </summary>
     public IReadOnlyList<BackupSeries> Histories { get; }
 
     /// <summary>The series that have a base snapshot and so can be restored, oldest first.</summary>
@@ -48,7 +52,9 @@ internal sealed class BackupCatalog
                 + (store.ListTop().Count == 0 ? ". It is empty; if it is a mount point, mount it" : ""));
     }
 
-    /// <summary>Lists a store that <see cref="Claim"/> has found to be a backup.</summary>
+    /// <summary>
+    /// Lists a store on which <see cref="Claim"/> has succeeded, so it need not be checked again for being a backup.
+    /// </summary>
     public static BackupCatalog LoadClaimed(IBackupStore store) => new(store);
 
     /// <summary>Makes the caller the only writer of a backup, or of an empty store, until the result is disposed.</summary>
@@ -76,7 +82,7 @@ internal sealed class BackupCatalog
         }
     }
 
-    /// <exception cref="BackupException">There is no such series.</exception>
+    /// <exception cref="BackupException">No series of that name exists, or it has no base snapshot to restore.</exception>
     public BackupSeries Find(string name) => Restorable.FirstOrDefault(series => series.Name == name)
         ?? throw new BackupException(
             $"the backup has no series {GoText.Quote(name)} to restore. It has:\n{Describe(Restorable)}");
@@ -94,7 +100,8 @@ internal sealed class BackupCatalog
 
         if (series.LastNumber > 0)
         {
-            // The reason is recorded in the series' own files, so it is known even in a copy that lacks the earlier series.
+            // A series with segment numbers has the newer format, which records the reason in the header of each segment. So the
+            // reason is known even in a copy that lacks the earlier series.
             return series.Head.Unexpected is { Length: > 0 } reason ? reason : null;
         }
 

@@ -10,8 +10,8 @@ namespace Quorate.Backup.Archive;
 internal sealed class BackupSeries
 {
     /// <summary>
-    /// The number of segments that are opened in advance, concurrently, because each request to an object store has a high
-    /// latency.
+    /// The maximum number of segments that are opened in advance, concurrently, because each request to an object store has a
+    /// high latency.
     /// </summary>
     private const int OpenedAhead = 8;
 
@@ -28,8 +28,8 @@ internal sealed class BackupSeries
     {
         (Store, Number, Files) = (store, number, files);
 
-        // Read each expiry marker to verify it. That is not necessary if the marker is the only file, because the whole series
-        // has then expired and been deleted.
+        // An expiry marker counts only if its content is intact, which IsGenuine checks. That is not necessary if the marker is
+        // the only file, because the whole series has then expired and been deleted.
         Expiries = [.. files.Keys.Select(ParseExpiry).OfType<ExpiryMarker>()
             .Where(expiry => files.Count == 1 || IsGenuine(expiry.Name))
             .OrderBy(expiry => (expiry.First.Revision, expiry.First.Number))];
@@ -69,19 +69,21 @@ internal sealed class BackupSeries
     public IReadOnlyList<Segment> Segments { get; }
 
     /// <summary>
-    /// The highest segment number that the name of any file mentions. That segment was written, but may be missing now.
+    /// The highest segment number in the name of any segment, base snapshot or stop marker that has not expired; 0 if no such
+    /// name has a number. The segment with that number was written, but may be missing now.
     /// </summary>
     public int LastNumber { get; }
 
     /// <summary>Whether the operator has said that this series replaces those before it.</summary>
     public bool IsAccepted => _isAccepted ??= Files.ContainsKey(FileNames.Accepted) && IsGenuine(FileNames.Accepted);
 
-    /// <summary>The last revision that the series contains, in a segment or in a base snapshot.</summary>
+    /// <summary>The last revision that the series contains, in a segment or in a base snapshot; 0 if it has neither.</summary>
     public long End => Math.Max(Segments is [.., var segment] ? segment.Through : 0, Bases is [.., var file] ? file.Revision : 0);
 
     /// <summary>
     /// Describes the segments that are missing at the end of the series; null if none is known to be missing. A base snapshot is
-    /// saved only after the changes up to its revision, so a snapshot beyond the last segment proves a loss.
+    /// saved only after the changes up to its revision, so a snapshot beyond the last segment proves a loss. So does a file name
+    /// with a higher segment number (<c>LastNumber</c>) than that of the last existing segment.
     /// </summary>
     public string? MissingEnd => Segments switch
     {
@@ -101,7 +103,8 @@ internal sealed class BackupSeries
     public string PathOf(string name) => Store.PathOf($"{Name}/{name}");
 
     /// <summary>
-    /// Returns the series as it was when the segment with the given number was its last one. All later files are left out.
+    /// Returns the series as it was when the segment with the given number was its last one. It leaves out the segments, base
+    /// snapshots and stop markers whose names have a higher segment number, but keeps all expiry markers.
     /// </summary>
     public BackupSeries Until(int number) => new(Store, Number, Files.Where(file => FileNames.Parse(file.Key) switch
     {
@@ -135,8 +138,8 @@ internal sealed class BackupSeries
         {
             for (int index = 0; index < segments.Count; index++)
             {
-                // Open further ahead as the reading continues. The first segment is opened alone, because most searches need no
-                // other.
+                // Open more segments in advance the more have been read, up to OpenedAhead. The first segment is opened alone,
+                // because most searches need no other.
                 while (opened.Count <= Math.Min(index, OpenedAhead) && index + opened.Count < segments.Count)
                 {
                     string name = segments[index + opened.Count].Name;
@@ -164,7 +167,9 @@ internal sealed class BackupSeries
     public Record? ReadInfo(BaseSnapshotName file, bool needsAccounts = false) =>
         TryRead(file.InfoName, record => record.Base is not null, needsAccounts);
 
-    /// <summary>The last record of a kind in a file; null if there is none, or the file is missing or damaged.</summary>
+    /// <summary>
+    /// Returns the last record of a file that <c>isWanted</c> accepts; null if there is none, or the file is missing or damaged.
+    /// </summary>
     public Record? TryRead(string name, Func<Record, bool> isWanted, bool needsAccounts = false)
     {
         try
@@ -178,7 +183,7 @@ internal sealed class BackupSeries
     }
 
     /// <summary>Returns the position that the last existing segment records at its end, with the time of that record.</summary>
-    /// <exception cref="DamagedBackupException">That segment cannot be read.</exception>
+    /// <exception cref="DamagedBackupException">There is no segment, or the last one cannot be read.</exception>
     public (Position Position, BackupTime Time) ReadEnd()
     {
         Segment last = Segments is [.., var newest] ? newest : throw new DamagedBackupException(Path, MissingEnd!);
@@ -220,8 +225,9 @@ internal sealed class BackupSeries
     }
 
     /// <summary>
-    /// Whether a marker file that lets other files expire is intact. Its name alone proves nothing: in an encrypted backup, only
-    /// the content shows that a holder of the key wrote it under this name.
+    /// Whether an expiry marker, or the file that marks a series as accepted, is intact. Both let other files expire, so a name
+    /// alone is not trusted. In an encrypted backup, only the content shows that a holder of the key wrote the file under this
+    /// name.
     /// </summary>
     private bool IsGenuine(string name)
     {

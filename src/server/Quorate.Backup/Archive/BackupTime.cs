@@ -4,10 +4,12 @@ namespace Quorate.Backup.Archive;
 
 /// <summary>A moment by two clocks, in milliseconds.</summary>
 /// <param name="Wall">
-/// The host's clock, since 1970. Operators specify times by it, but it may be wrong, and may be set at any time.
+/// The time since 1970 by the host's clock. Operators specify times by that clock, but it may be wrong, and may be set at any
+/// time.
 /// </param>
 /// <param name="Steady">
-/// The backup's own clock. It advances only while the backup runs, so it never shows more time than has really passed.
+/// The time by the backup's own clock. That clock cannot be set, and advances only while the backup runs, so the difference of
+/// two such times does not exceed the time that has really passed.
 /// </param>
 internal readonly record struct BackupTime(long Wall, long Steady)
 {

@@ -1,12 +1,12 @@
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// A marker file which says that all files before a base snapshot are no longer part of the backup. Those files are deleted only
-/// after a grace period. So a copy of the backup that takes less time has either the marker or all of those files, in whatever
-/// order it copies them. Without the marker, missing files would look like damage.
+/// A marker file which says that all files before a base snapshot are no longer part of the backup. Without it, their absence
+/// would look like damage. Unless the store is full, they are deleted only after a grace period. So a copy of the backup that is
+/// made within that period has either the marker or all of those files, in whatever order it copies them.
 /// </summary>
 /// <param name="First">The first base snapshot that stays.</param>
-/// <param name="Steady">When the file was written, by the steady clock.</param>
+/// <param name="Steady">When the marker was written, in milliseconds by the backup's steady clock (<c>BackupTime</c>).</param>
 internal readonly record struct ExpiryMarker(BaseSnapshotName First, long Steady)
 {
     /// <summary>

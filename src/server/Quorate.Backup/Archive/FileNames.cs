@@ -3,7 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace Quorate.Backup.Archive;
 
-/// <summary>The names in a backup, which consist of a word and numbers with dashes between them.</summary>
+/// <summary>
+/// Builds and parses the names of a backup's files and directories. Each is a word, followed by any numbers with dashes before
+/// them, such as "history-0003".
+/// </summary>
 internal static partial class FileNames
 {
     public const string History = "history";
@@ -22,10 +25,12 @@ internal static partial class FileNames
     private const string Format = "format";
 
     /// <summary>
-    /// Whether a file has a name of an unknown form and may hold a later state than the readable files. Copies and checksums of
-    /// readable files do not count, because their revisions are not later. Nor do the unfinished files of copying tools.
+    /// Whether a file seems to come from a later version, and may hold a later state than the files that this version can read.
+    /// That is a "format-N" file, or a segment or snapshot with a name of an unknown form and a revision after <c>end</c>. Copies
+    /// and checksums of readable files do not count, because their revisions are not later. Nor do the unfinished files of
+    /// copying tools.
     /// </summary>
-    /// <param name="end">The last revision in the readable files of its history.</param>
+    /// <param name="end">The last revision in the readable files of the same series.</param>
     public static bool IsOfLaterFormat(string name, long end) => Parse(WordAndNumbers().Match(name).Value) switch
     {
         (Format, [_]) => true,

@@ -21,7 +21,7 @@ internal static class KeySampler
     public static ByteString Digest(KeyValue? pair) =>
         pair is null ? ByteString.Empty : ByteString.CopyFrom(SHA256.HashData(pair.ToByteArray()), 0, sizeof(long));
 
-    /// <summary>Returns the sample after further changes.</summary>
+    /// <summary>Returns a new sample for the state after further changes, which must be given oldest first.</summary>
     public static Sample After(Sample before, IReadOnlyList<Event> changes)
     {
         var after = new Sample();
@@ -43,8 +43,11 @@ internal static class KeySampler
         return after;
     }
 
-    /// <summary>Adds a change that is older than all others of a sample, if there is room.</summary>
-    /// <param name="pair">Null for a deletion.</param>
+    /// <summary>
+    /// Adds a change that is older than all others of a sample. It is skipped if the sample is full or already has the key, or if
+    /// the key is empty or too long.
+    /// </summary>
+    /// <param name="pair">The key with its new value; null for a deletion.</param>
     public static void AddOlder(Sample sample, ByteString key, KeyValue? pair)
     {
         if (Takes(sample, key))
@@ -55,7 +58,7 @@ internal static class KeySampler
 
     /// <summary>
     /// Fills the free places of a sample with keys from an earlier sample. Unless the sample is full, it must already contain
-    /// every key that was changed since the earlier one, or it would get an outdated digest.
+    /// every key that was changed since the earlier one. A changed key that it lacked would be added with an outdated digest.
     /// </summary>
     public static void Fill(Sample sample, Sample earlier)
     {

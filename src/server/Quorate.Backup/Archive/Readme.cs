@@ -3,7 +3,7 @@ using Quorate.Backup.Stores;
 
 namespace Quorate.Backup.Archive;
 
-/// <summary>The file that tells people, and this program, that a location holds a backup.</summary>
+/// <summary>The file "README.txt", which tells people and this program that a location holds a backup.</summary>
 internal static class Readme
 {
     private static string Text => $"""
@@ -21,16 +21,16 @@ internal static class Readme
 
         """.ReplaceLineEndings("\n");
 
-    /// <summary>Whether the store has an undamaged copy of the file, under its present or its old name.</summary>
+    /// <summary>Whether the store has an undamaged "README.txt", or an undamaged "README", as version 0.2.0 named it.</summary>
     public static bool IsIn(IBackupStore store) => store.ListTop().Where(StoredNames.IsReadme).Any(name => IsWhole(store, name));
 
     public static IEnumerable<string> FindDamaged(IBackupStore store) =>
         store.ListTop().Where(name => StoredNames.IsReadme(name) && !IsWhole(store, name));
 
     /// <summary>
-    /// Writes the file, and removes the one with the old name. That protects the backup from version 0.2.0, which overlooks files
-    /// of the newer format: it would restore an old state as the latest, and delete series as empty. It refuses a folder that
-    /// lacks the file with the old name. Version 0.3.0 does not need that file.
+    /// Writes "README.txt" if it is missing, and removes "README", as version 0.2.0 named the file. That version refuses a folder
+    /// without "README", and must be kept out: it overlooks files of the newer format, so it would restore an old state as the
+    /// latest, and delete series as empty. Version 0.3.0 does not need the old file.
     /// </summary>
     public static void Write(IBackupStore store)
     {

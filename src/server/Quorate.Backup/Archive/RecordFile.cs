@@ -10,8 +10,8 @@ namespace Quorate.Backup.Archive;
 internal static class RecordFile
 {
     /// <summary>
-    /// A record above this size in bytes is read as a <c>RecordOutlineReader</c> if its users and roles are not needed. A smaller
-    /// one is quicker to parse whole.
+    /// A record above this size in bytes is read by <c>RecordOutlineReader</c>, which skips its users and roles, if the caller
+    /// does not need them. A smaller record is quicker to parse whole.
     /// </summary>
     private const int LargeRecord = 1 << 16;
 
@@ -36,7 +36,9 @@ internal static class RecordFile
         }
     }
 
-    /// <summary>Writes a file, and returns when it is durable.</summary>
+    /// <summary>
+    /// Stores the records that <c>Append</c> has written to a stream as a file, and returns when that file is durable.
+    /// </summary>
     public static void Write(IBackupStore store, string name, Stream records)
     {
         records.Position = 0;
@@ -51,9 +53,13 @@ internal static class RecordFile
     /// Reads all records, one at a time, and disposes the file. The checksum is compared only after the last record, so the
     /// caller must not rely on any record before the enumeration has ended.
     /// </summary>
-    /// <param name="needsAccounts">If false, a record may be only its <see cref="RecordOutlineReader"/>.</param>
+    /// <param name="needsAccounts">
+    /// Whether the caller needs users and roles. If false, <see cref="RecordOutlineReader"/> leaves them out of large records.
+    /// </param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
-    /// <exception cref="BackupException">It is intact, but has a kind of record that this version does not know.</exception>
+    /// <exception cref="BackupException">
+    /// The file is intact, but has a kind of record that this version does not know.
+    /// </exception>
     public static IEnumerable<Record> Read(Stream file, string path, bool needsAccounts = true)
     {
         using var content = new HashCheckingStream(file, path);

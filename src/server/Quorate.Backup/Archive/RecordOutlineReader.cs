@@ -15,7 +15,10 @@ internal sealed class RecordOutlineReader(Stream file)
     private readonly byte[] _part = new byte[1 << 14];
     private long _position;
 
-    /// <summary>Reads the next bytes of a file as a record, and returns it encoded again; null if it is invalid.</summary>
+    /// <summary>
+    /// Reads the next <c>size</c> bytes of a file as a record, and returns it encoded again without its users and roles. Returns
+    /// null if the record is malformed or cut short.
+    /// </summary>
     public static byte[]? Read(Stream file, int size)
     {
         try

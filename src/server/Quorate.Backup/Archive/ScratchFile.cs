@@ -34,14 +34,15 @@ internal sealed class ScratchFile : IDisposable
 
     public FileStream Stream { get; }
 
-    /// <summary>A file system that has this file at <see cref="Path"/>.</summary>
+    /// <summary>A file system in which this file can still be opened at <see cref="Path"/>, although it is unlinked.</summary>
     public IFileSystem Files => new SingleFileSystem(Path, Open);
 
     /// <summary>
-    /// Makes the file in TMPDIR. Without that variable, it is made in the system's directory or the folder of the backup,
-    /// whichever has more room; never in the folder of an encrypted backup.
+    /// Creates the file in the directory that TMPDIR names. Without that variable, it is created in the system's temporary
+    /// directory (/var/tmp if that exists) or in the backup's folder, whichever has more room. The folder of an encrypted backup
+    /// is never used, because the file is not encrypted.
     /// </summary>
-    /// <param name="size">The bytes that it will have at least.</param>
+    /// <param name="size">The free space in bytes that the directory must have.</param>
     /// <exception cref="IOException">There is no place with that much room.</exception>
     public static ScratchFile Create(IBackupStore store, long size)
     {

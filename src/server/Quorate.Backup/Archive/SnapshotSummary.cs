@@ -8,8 +8,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// The revision of a snapshot and its <c>KeySampler</c>, which a backup needs in order to join the snapshot to the changes after
-/// it.
+/// The revision of a snapshot, and a sample of the keys that were changed last in it (see <c>KeySampler</c>). A backup needs them
+/// in order to join the snapshot to the changes after it.
 /// </summary>
 internal sealed record SnapshotSummary(long Revision, Sample Sample)
 {
@@ -18,7 +18,7 @@ internal sealed record SnapshotSummary(long Revision, Sample Sample)
 
     public static IReadOnlyList<byte[]> AccountBuckets { get; } = [Buckets.Auth, Buckets.AuthUsers, Buckets.AuthRoles];
 
-    /// <summary>Checks all pages of a database, and reads it.</summary>
+    /// <summary>Checks all pages of the database in a temporary file, and returns its revision and its sample of keys.</summary>
     /// <param name="name">What the file is called in errors.</param>
     /// <param name="accounts">Receives the rows of users and roles, encoded as <see cref="Accounts"/>.</param>
     /// <exception cref="DamagedBackupException">The database is damaged.</exception>
@@ -56,7 +56,10 @@ internal sealed record SnapshotSummary(long Revision, Sample Sample)
         return new SnapshotSummary(revision, SampleOf(transaction));
     }
 
-    /// <summary>Copies the database of a base snapshot, and compares its hash.</summary>
+    /// <summary>
+    /// Copies the database of a base snapshot to a stream, and verifies the SHA-256 at the end of the stored file, which is not
+    /// copied.
+    /// </summary>
     /// <exception cref="DamagedBackupException">The file is missing or damaged.</exception>
     public static void Copy(BackupSeries series, BaseSnapshotName file, Stream target, ProgressCallback progress)
     {
@@ -73,8 +76,9 @@ internal sealed record SnapshotSummary(long Revision, Sample Sample)
     }
 
     /// <summary>
-    /// Returns the size of a base snapshot in bytes before compression. If its info file does not record that, as in the old
-    /// format, which has no compression, it returns the stored length.
+    /// Returns the size of a base snapshot in bytes before compression, as its info file records it. If that file cannot be read
+    /// or has no size, it returns the stored length. That is exact for the old format, which records no size and has no
+    /// compression.
     /// </summary>
     public static long SizeOf(BackupSeries series, BaseSnapshotName file) =>
         series.ReadInfo(file)?.Base.Size is > 0 and long size ? size : series.Files[file.Name];

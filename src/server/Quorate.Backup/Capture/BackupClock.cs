@@ -4,7 +4,7 @@ namespace Quorate.Backup.Capture;
 
 /// <summary>
 /// Gives the time by the host's clock and by the backup's steady clock. The steady clock is monotonic, and continues from the
-/// last time that the backup has recorded.
+/// last time that the backup has recorded. In a new backup it starts at the host's time.
 /// </summary>
 internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
 {
@@ -18,7 +18,7 @@ internal sealed class BackupClock(TimeProvider time, BackupCatalog catalog)
         get
         {
             // If the process is paused between reading the two clocks, the host's clock would seem to have been set. So read both
-            // again if this took long.
+            // again if the first attempt took LongestReading milliseconds or more.
             long before = Steady;
             var now = new BackupTime(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);
             return now.Steady - before < LongestReading ? now : new BackupTime(time.GetUtcNow().ToUnixTimeMilliseconds(), Steady);

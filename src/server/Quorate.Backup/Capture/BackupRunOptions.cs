@@ -2,11 +2,11 @@ using Quorate.Client;
 
 namespace Quorate.Backup.Capture;
 
-/// <summary>What "etcdutl backup run" was asked for.</summary>
-/// <param name="Sources">Options of a client for each endpoint.</param>
-/// <param name="SaveInterval">How long a change may wait until it is saved.</param>
+/// <summary>The settings of "etcdutl backup run".</summary>
+/// <param name="Sources">The client options for each member that the backup may follow, one entry per endpoint.</param>
+/// <param name="SaveInterval">How often the received changes are saved as a segment.</param>
 /// <param name="BaseInterval">The time between two base snapshots.</param>
-/// <param name="Keep">How far back every moment can be restored; null for without end.</param>
+/// <param name="Keep">How far back every moment must stay restorable; null to keep everything forever.</param>
 internal sealed record BackupRunOptions(IReadOnlyList<EtcdClientOptions> Sources, TimeSpan SaveInterval, TimeSpan BaseInterval,
     TimeSpan? Keep)
 {

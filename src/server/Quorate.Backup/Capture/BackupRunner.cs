@@ -11,7 +11,9 @@ namespace Quorate.Backup.Capture;
 /// Keeps a backup: it follows one member after another, continues the newest series as long as that is possible, and begins a
 /// new one when it is not.
 /// </summary>
-/// <param name="store">Claimed with <see cref="BackupCatalog.Claim"/>.</param>
+/// <param name="store">
+/// The store of the backup, which the caller must have claimed with <see cref="BackupCatalog.Claim"/>.
+/// </param>
 internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options, BackupReporter report)
 {
     private readonly FailureLog _failures = new(report);
@@ -22,7 +24,8 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
 
     /// <summary>Runs until it is cancelled. The changes that were received by then are saved.</summary>
     /// <exception cref="EtcdException">
-    /// No member could ever be followed, and they refuse for a reason that is not transient.
+    /// No member has responded successfully since the start, and as many attempts as there are members were refused for a reason
+    /// that is not transient.
     /// </exception>
     /// <exception cref="IOException">The store cannot be read at the start, or the last changes cannot be saved.</exception>
     /// <exception cref="BackupException">The store needs the operator, or a restart.</exception>
@@ -65,8 +68,8 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             }
             catch (SeriesLostException error)
             {
-                // Begin a new series at once, because no changes are recorded until then. Keep the pause if the last attempt was
-                // shorter than it, so that repeated losses cause no busy loop.
+                // Skip the pause, because no changes are recorded until a new series has begun. Keep it only if the failed
+                // attempt was no longer than the pause, so that repeated losses cause no busy loop.
                 _lost = error.Message;
                 pause = options.Time.GetElapsedTime(started) > pause ? TimeSpan.Zero : pause;
             }
@@ -127,8 +130,8 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     }
 
     /// <summary>
-    /// Opens the newest series if the cluster continues it. Otherwise it begins a new series in the store and returns null, and
-    /// the caller calls it again to open that one.
+    /// Opens the newest series if the cluster continues it. If there is no such series, or it was given up (<c>_lost</c>), this
+    /// method begins a new series in the store and returns null. The caller then calls it again to open the new series.
     /// </summary>
     private async Task<OpenSeries?> OpenOrBeginAsync(BackupRunContext run, SourceMember source, CancellationToken cancellation)
     {

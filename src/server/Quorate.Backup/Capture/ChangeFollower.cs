@@ -13,8 +13,8 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
     SnapshotJobRunner jobs, LagTracker backlog)
 {
     /// <summary>
-    /// If nothing changes, an empty segment is still saved after this many save intervals. It records that the backup was
-    /// complete up to that time.
+    /// If nothing changes, an empty segment is still saved after about this many save intervals, or after <c>LongestQuiet</c>
+    /// milliseconds if that is sooner. It records that the backup was complete up to that time.
     /// </summary>
     private const int QuietIntervals = 6;
 
@@ -35,7 +35,9 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
 
     /// <param name="watch">A watch of all keys that starts at a revision which the series already has.</param>
     /// <exception cref="SeriesLostException">The series cannot be continued.</exception>
-    /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
+    /// <exception cref="EtcdException">
+    /// The member cannot be reached, refuses a request or withholds changes, or the cluster seems to be another one.
+    /// </exception>
     /// <exception cref="IOException">A temporary file cannot be written.</exception>
     public async Task RunAsync(WatchReader watch, CancellationToken cancellation)
     {
@@ -45,7 +47,8 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
         }
         catch (Exception error) when (error is not (IOException or UnauthorizedAccessException or BackupException))
         {
-            // Save all complete revisions that were received, because the cluster may be gone for good.
+            // Before giving up on this member, save all complete revisions that were received, because the cluster may be gone
+            // for good. The changes of an incomplete last revision are dropped.
             writer.DropPartialRevision();
             if (cancellation.IsCancellationRequested)
             {
@@ -68,7 +71,8 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
         Task tick = Task.CompletedTask;
         while (true)
         {
-            // In the middle of a revision, wait only for its remaining fragments. A segment must never end inside a revision.
+            // While IsWhole is false, a revision has arrived only in part. Wait only for its remaining fragments then, because a
+            // timer or a finished job could close the segment, which must never end inside a revision.
             Task[] awaited = writer.IsWhole ? [next, tick, jobs.Awaited ?? tick] : [next];
             await Task.WhenAny(awaited).ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
@@ -115,8 +119,9 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
     }
 
     /// <summary>
-    /// Does the work that must not happen in the middle of a revision: it records new leases, takes the result of a finished job,
-    /// saves the segment when that is due, and starts due jobs. It then waits for room in the queue of segments.
+    /// Does the work that must not happen in the middle of a revision. It records new leases, takes the result of a finished
+    /// snapshot or hash job, saves the segment when that is due, and starts due jobs. It then waits for room in the queue of
+    /// unsaved segments.
     /// </summary>
     private async Task WorkAsync(bool isTick, CancellationToken cancellation)
     {
@@ -166,7 +171,8 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
     }
 
     /// <summary>
-    /// Asks the cluster for its current revision. Throws if it seems to be another cluster, or if the member withholds changes.
+    /// Asks the cluster for its current revision. Throws if it seems to be another cluster, because its id differs or its
+    /// revision or term has gone back. Also throws if the cluster is ahead, but the watch has delivered nothing for too long.
     /// </summary>
     private async Task CheckAsync(CancellationToken cancellation)
     {

@@ -7,20 +7,26 @@ namespace Quorate.Backup.Capture;
 /// <summary>A complete segment that is not in the store yet.</summary>
 /// <param name="End">The position at the end of the segment, which is its last record.</param>
 /// <param name="Changes">The number of changes of keys in it.</param>
-/// <param name="Overflow">The file that holds the records, if they are too large for memory.</param>
+/// <param name="Overflow">The temporary file that holds the records if they are too large for memory; otherwise null.</param>
 internal sealed record ClosedSegment(Segment Segment, Position End, long Changes, Stream Records, ScratchFile? Overflow)
     : IDisposable
 {
     /// <summary>
-    /// The approximate memory of a segment's objects in bytes. For a quiet cluster, that is more than the records themselves.
+    /// The approximate memory in bytes that a queued segment takes in addition to its records. For a quiet cluster, that is more
+    /// than the records themselves.
     /// </summary>
     private const int Overhead = 4096;
 
-    /// <summary>The bytes that the segment counts for while it waits in the queue.</summary>
+    /// <summary>
+    /// The bytes that the segment counts towards the limit of <c>SegmentQueue</c> while it waits to be written.
+    /// </summary>
     public long Size { get; } = Records.Length + Overhead;
 
     /// <summary>Writes the segment to the store, and returns when the file is durable.</summary>
-    /// <param name="isRetry">Whether an earlier attempt has failed. It may have taken effect nonetheless.</param>
+    /// <param name="isRetry">
+    /// Whether an earlier attempt has failed. That attempt may have stored the file nonetheless, so an intact file with the same
+    /// end position is then accepted, and a damaged one is replaced.
+    /// </param>
     public void Write(IBackupStore store, string history, bool isRetry = false)
     {
         string name = $"{history}/{Segment.Name}";

@@ -1,6 +1,9 @@
 namespace Quorate.Backup.Capture;
 
-/// <summary>Counts every failed attempt, but logs a lasting failure only once.</summary>
+/// <summary>
+/// Counts every failed attempt in a metric, but logs a failure only if its error text differs from the previous one, so that a
+/// lasting failure is logged once.
+/// </summary>
 internal sealed class FailureLog(BackupReporter report)
 {
     private string _last = "";

@@ -3,11 +3,11 @@ using Quorate.Backup.Archive;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// Tracks how far a backup is behind its cluster. The backup asks the cluster for its revision at intervals. Once it has received
-/// that revision, it has every change from before the question. This holds whatever the cause of a delay is: the process, its
-/// disk, the network or the member.
+/// Tracks how far a backup is behind its cluster. The backup asks the cluster for its current revision at intervals. Once the
+/// watch has delivered that revision, the backup has every change that was made before it asked. This holds whatever the cause of
+/// a delay is: the process, its disk, the network or the member.
 /// </summary>
-/// <param name="complete">The moment before which all changes have been received.</param>
+/// <param name="complete">The initial value of <c>Complete</c>: a moment before which all changes have been received.</param>
 /// <param name="first">The revision that the cluster had when the backup connected.</param>
 internal sealed class LagTracker(BackupTime complete, long first, TimeSpan tick)
 {
@@ -16,7 +16,10 @@ internal sealed class LagTracker(BackupTime complete, long first, TimeSpan tick)
     /// <summary>Every change that was made before this moment has been received.</summary>
     public BackupTime Complete { get; private set; } = complete;
 
-    /// <summary>The number of checks in a row that have found the cluster ahead, with no change received in between.</summary>
+    /// <summary>
+    /// The number of consecutive calls of <c>Check</c> that found the cluster ahead of the backup, with no change received in
+    /// between.
+    /// </summary>
     public int FruitlessChecks { get; private set; }
 
     /// <summary>
@@ -40,8 +43,9 @@ internal sealed class LagTracker(BackupTime complete, long first, TimeSpan tick)
     }
 
     /// <summary>
-    /// Returns the earliest time at which a revision that arrives late may have been made, by the host's present clock. Returns 0
-    /// if the revision arrives without notable delay.
+    /// Returns the earliest time at which a revision that arrives late may have been made, in milliseconds since 1970 by the
+    /// present setting of the host's clock. A revision is late if it existed before the backup connected, or if <c>Complete</c>
+    /// is more than two ticks (intervals between checks) ago. Returns 0 for a revision that is not late.
     /// </summary>
     public long NotBefore(long revision, BackupTime now)
     {

@@ -30,8 +30,8 @@ internal sealed class MetadataRecorder(SourceMember source, SegmentWriter writer
         _unread.UnionWith(changes.Select(change => change.Kv.Lease).Where(lease => lease != 0 && !_read.Contains(lease)));
 
     /// <summary>
-    /// Asks for the time to live of the leases that are new in this segment. That must be done at once, because a lease or the
-    /// whole cluster may be gone soon.
+    /// Asks the cluster for the time to live of each noted lease that has not been looked up yet, and adds it to the segment if
+    /// the lease still exists. Call it soon after <c>Note</c>, because a lease or the whole cluster may be gone at any moment.
     /// </summary>
     public async Task RecordLeasesAsync(CancellationToken cancellation)
     {

@@ -4,8 +4,8 @@ using Quorate.Backup.Archive.Records;
 namespace Quorate.Backup.Capture;
 
 /// <summary>
-/// The series that a backup appends to, including queued segments. It is kept in memory, so that the backup can move to another
-/// member while the store is unavailable.
+/// The state of the series that a backup appends to, including the segments that still wait to be written. It is kept in memory,
+/// so that the backup can move to another member while the store is unavailable.
 /// </summary>
 internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position end, BackupReporter report)
 {
@@ -17,20 +17,21 @@ internal sealed class OpenSeries(BackupSeries stored, FileHead head, Position en
     public FileHead Head => head;
 
     /// <summary>
-    /// The revision after which the first segment begins. An older snapshot cannot serve as a base of this series.
+    /// The revision after which the series' first segment began when the series was opened. A snapshot of an earlier revision
+    /// cannot serve as its base, because the changes in between would be missing.
     /// </summary>
     public long Start { get; } = stored.Segments[0].After;
 
-    /// <summary>The position after the last segment that was queued.</summary>
+    /// <summary>The position at the end of the series' last segment, whether that is already stored or only queued.</summary>
     public Position End { get; private set; } = end;
 
-    /// <summary>The number of the last segment that was queued.</summary>
+    /// <summary>The number of the series' last segment, whether that is already stored or only queued.</summary>
     public int Number { get; private set; } = stored.LastNumber;
 
-    /// <summary>Whether this process has added a segment.</summary>
+    /// <summary>Whether a segment has been queued for the series since this object was created.</summary>
     public bool HasGrown { get; private set; }
 
-    /// <summary>The last revision that is durable.</summary>
+    /// <summary>The last revision whose changes are durable in the store.</summary>
     public long Saved { get; private set; } = end.Revision;
 
     /// <summary>The newest base snapshot in the store; null if there is none yet.</summary>

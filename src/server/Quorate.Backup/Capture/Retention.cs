@@ -14,12 +14,12 @@ namespace Quorate.Backup.Capture;
 /// cluster would displace the good one. No base snapshot expires or is deleted before the one that takes its place has been read
 /// back intact.
 /// </remarks>
-/// <param name="keep">How far back every moment can be restored; null for without end.</param>
+/// <param name="keep">How far back every moment must stay restorable; null to keep everything forever.</param>
 internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock clock, BackupReporter report) : IAsyncDisposable
 {
     /// <summary>
-    /// The longest time in milliseconds for which files stay after their <see cref="ExpiryMarker"/> was written. A copy or a
-    /// restore that is running at that moment has this long to finish.
+    /// The upper limit in milliseconds of the grace period, for which expired files stay after their <see cref="ExpiryMarker"/>
+    /// was written. That period lets a copy or a restore that is running at that moment finish.
     /// </summary>
     private const long LongestGrace = 6 * 3_600_000;
 
@@ -80,8 +80,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
                 }
                 else
                 {
-                    // The snapshot that should take their place is not intact. Delete the marker, which makes the earlier files
-                    // part of the backup again.
+                    // The snapshot that should take the place of the expired files is not intact. Delete the marker, which makes
+                    // those files part of the backup again.
                     store.Delete($"{series.Name}/{due.Name}");
                 }
             }
@@ -107,9 +107,10 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
     }
 
     /// <summary>
-    /// Returns the candidates for the first base snapshot to keep, starting with the one that removes most. That is
-    /// <c>ExpiryMarker.Nothing</c> if the whole series may go. Then come the snapshots that were saved by the steady time
-    /// <c>limit</c>, newest first.
+    /// Returns the candidates for the first base snapshot to keep, starting with the one that lets most files expire. That is
+    /// <c>ExpiryMarker.Nothing</c> if the whole series may go: it ended before <c>limit</c>, a time by the steady clock, and
+    /// either an accepted series replaces it, or it never had a base snapshot and is not the newest series. Then come the
+    /// snapshots that were saved by <c>limit</c>, newest first.
     /// </summary>
     private static IEnumerable<BaseSnapshotName> FindFirstToKeep(BackupCatalog catalog, BackupSeries series, long limit)
     {
@@ -121,8 +122,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             yield return ExpiryMarker.Nothing;
         }
 
-        // Skip a snapshot that version 0.2.0 took after a rollback. It has no segment number, so the numbered segments that
-        // expired before it would appear to be lost.
+        // Skip a snapshot without a segment number that lies beyond the first numbered segment. Version 0.2.0 took it after a
+        // rollback. If it were the first to keep, the numbered segments that expired before it would appear to be lost.
         long numbered = series.Segments.Where(each => !each.IsOld).Select(each => each.Through).FirstOrDefault(long.MaxValue);
         foreach (BaseSnapshotName file in series.Bases.Reverse().Where(file => file.Number > 0 || file.Revision <= numbered))
         {
@@ -145,7 +146,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException or BackupException)
         {
-            // If a failed write has triggered this attempt, that failure has been reported already.
+            // If needsRoom is set, a write that failed on a full store has triggered this attempt, and that failure has been
+            // reported already.
             if (!needsRoom)
             {
                 report.Failures.With("disk").Add();
@@ -179,8 +181,8 @@ internal sealed class Retention(IBackupStore store, TimeSpan? keep, BackupClock 
             return false;
         }
 
-        // Reuse a recent result. Otherwise a store that refuses deletions, or is full, would cause a download of the snapshot at
-        // every attempt.
+        // Trust a successful check for one grace period. Without that, a store that refuses deletions, or is full, would cause a
+        // download of the snapshot at every attempt.
         if (_intactAt.TryGetValue((series.Name, file), out long last) && clock.Now.Steady - last < Grace)
         {
             return true;

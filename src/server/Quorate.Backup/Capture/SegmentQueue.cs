@@ -11,11 +11,14 @@ internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options,
 {
     /// <summary>
     /// The limit of the queue in bytes while the store works, so that a backup that is catching up needs little memory. While the
-    /// store is unavailable, the larger <c>BackupRunOptions.QueueBytes</c> applies.
+    /// store is unavailable, only <c>BackupRunOptions.QueueBytes</c> applies, which is normally much larger.
     /// </summary>
     private const long UsualBytes = 4 << 20;
 
-    /// <summary>If a segment has waited this long to be written, the store counts as unavailable.</summary>
+    /// <summary>
+    /// If the oldest segment has waited this long to be written, the store counts as unavailable, and the queue may grow beyond
+    /// <c>UsualBytes</c>.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
     private readonly Channel<Entry> _entries = Channel.CreateUnbounded<Entry>();
@@ -64,7 +67,10 @@ internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options,
         }
     }
 
-    /// <summary>Says that no more segments come. Each that is queued gets one more attempt.</summary>
+    /// <summary>
+    /// Says that no more segments will be added. The queued ones are still written, but without further retries: if one of them
+    /// cannot be written, <c>RunAsync</c> fails.
+    /// </summary>
     public void Complete()
     {
         _entries.Writer.Complete();
@@ -94,8 +100,9 @@ internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options,
         {
             (bool wasCompleted, long began) = (_completed.Task.IsCompleted, options.Time.GetTimestamp());
 
-            // After Complete, each segment gets one more attempt. A slow attempt that was already running counts as that one,
-            // because the store has then retried by itself, and the shutdown should not wait for it twice.
+            // After Complete, each segment gets one more attempt. An attempt that was already running counts as that one if it
+            // took longer than s_patience, because the store has then retried by itself, and the shutdown should not wait for the
+            // store twice.
             bool IsLast() => wasCompleted || (_completed.Task.IsCompleted && options.Time.GetElapsedTime(began) > s_patience);
             try
             {

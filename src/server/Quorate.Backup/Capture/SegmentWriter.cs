@@ -9,8 +9,8 @@ namespace Quorate.Backup.Capture;
 /// Collects the changes and other records of a cluster into segments. After an <see cref="IOException"/> from its temporary file,
 /// the writer must not be used again. The segments that it has already closed stay valid.
 /// </summary>
-/// <param name="head">What each segment begins with, apart from its revision.</param>
-/// <param name="position">Where the history ends, or begins if it is new.</param>
+/// <param name="head">The header record of each segment. The writer adds the revision after which the segment begins.</param>
+/// <param name="position">The position at the end of the series so far, or at its start if it is new.</param>
 /// <param name="number">The number of the last segment of the series; 0 if there is none.</param>
 internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position position, int number, BackupTime start)
     : IDisposable
@@ -25,8 +25,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     private const long SmallCorrection = 1000;
 
     /// <summary>
-    /// The size in bytes beyond which a segment moves to a temporary file. It is a small share of the available memory, because a
-    /// buffer that doubles briefly takes up to six times as much.
+    /// The size in bytes beyond which a segment moves to a temporary file. It is at most a twelfth of the available memory,
+    /// because a buffer that grows by doubling can briefly take up to six times the size of its content.
     /// </summary>
     private static readonly long s_mostInMemory = Math.Min(2 * FullLength, GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 12);
 
@@ -58,7 +58,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     public bool IsFull => _records.Length >= FullLength;
 
     /// <summary>
-    /// Whether the last revision is complete. It is false while further changes of that revision are still to come.
+    /// Whether the last revision that was added is complete. The watch may deliver a large revision in fragments, and this is
+    /// false while further fragments are still to come.
     /// </summary>
     public bool IsWhole => _partial == 0;
 
@@ -72,7 +73,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     /// <param name="events">At least one event. None may belong to a revision that is already complete.</param>
     /// <param name="isWhole">True if no more changes of the last event's revision follow.</param>
     /// <param name="notBefore">
-    /// If the changes arrive late, the earliest time at which they may have been made; otherwise 0.
+    /// If the changes arrive late, the earliest time at which they may have been made, in milliseconds since 1970; otherwise 0.
     /// </param>
     /// <exception cref="SeriesLostException">A revision is missing.</exception>
     public void Add(ArraySegment<Event> events, bool isWhole, BackupTime now, long notBefore)
@@ -104,7 +105,9 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     }
 
     /// <summary>Adds a record that is not a change of keys, such as a lease or a hash.</summary>
-    /// <param name="accountRows">As for <see cref="RecordFile.Append"/>.</param>
+    /// <param name="accountRows">
+    /// Encoded rows of users and roles that become part of the record, or null; see <see cref="RecordFile.Append"/>.
+    /// </param>
     public void Add(Record record, BackupTime now, Stream? accountRows = null)
     {
         Append(record, now, accountRows);
@@ -130,8 +133,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
         var closed = new ClosedSegment(segment, position.Clone(), _changes, records, _overflow);
         (_after, _changes, _wholeLength) = (Revision, 0, 0);
 
-        // It is unknown when since the last record the clock was set. So the next segment also covers that period, by the new
-        // setting of the clock.
+        // If the host's clock was set, it is unknown at which moment since the last record that happened. So the next segment
+        // also covers the period since that record, by the new setting of the clock.
         _from = _last = wasClockSet ? new BackupTime(Math.Max(now.Wall - sinceLast, 0), now.Steady - sinceLast) : _last;
         if (_overflow is not null)
         {
@@ -172,7 +175,8 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     }
 
     /// <summary>
-    /// Appends a record with its time. That time is adjusted so that it never goes back and never jumps within a segment.
+    /// Appends a record, stamped with the given time. The host's time in that stamp is adjusted so that it neither goes back nor
+    /// jumps within a segment, even if the host's clock is set.
     /// </summary>
     private void Append(Record record, BackupTime now, Stream? accountRows = null)
     {

@@ -8,16 +8,17 @@ namespace Quorate.Backup.Capture;
 /// <param name="Position">The position from which the series continues; null if it cannot be continued.</param>
 /// <param name="Reason">Why the series cannot be continued.</param>
 /// <param name="IsUnexpected">
-/// Whether the cluster contradicts the series, for example after a restore. If false, there is merely a gap between the two, or
-/// the series is damaged.
+/// Whether the cluster contradicts the series, for example after a restore. It is false if the series can be continued, does not
+/// exist or is damaged, or if there is merely a gap between it and the cluster.
 /// </param>
 internal sealed record SeriesContinuation(Position? Position, string Reason = "", bool IsUnexpected = false)
 {
     private const string Restored = "it was restored from an older state, or has lost its data";
 
     /// <summary>
-    /// A jump of the revision or the term by this much is taken as a sign of a restore, which raises both by at least a billion.
-    /// A cluster is very unlikely to advance half as far by itself.
+    /// A rise of the term by this much is taken as a sign of a restore, and so is such a rise of the revision if the end of the
+    /// series is compacted. A restore from a backup raises both by at least a billion, unless it is run with --exact. A cluster
+    /// is very unlikely to advance half as far by itself.
     /// </summary>
     private const long RaisedByRestore = 500_000_000;
 
@@ -28,7 +29,10 @@ internal sealed record SeriesContinuation(Position? Position, string Reason = ""
         ? Task.FromResult(new SeriesContinuation(null, "there is no backup yet"))
         : FindAsync(series.Head.ClusterId, series.End, () => ReadEnd(series), source, head, cancellation);
 
-    /// <summary>Like the other overload, for the series that is open in memory. It does not read the store.</summary>
+    /// <summary>
+    /// Checks whether the cluster continues the series that is open in memory. Unlike the overload for a stored series, it does
+    /// not read the store.
+    /// </summary>
     public static Task<SeriesContinuation> FindAsync(OpenSeries series, SourceMember source, ResponseHeader head,
         CancellationToken cancellation) =>
         FindAsync(series.Head.ClusterId, series.End.Revision, series.End.Clone, source, head, cancellation);

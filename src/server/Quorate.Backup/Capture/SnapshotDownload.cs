@@ -11,13 +11,15 @@ namespace Quorate.Backup.Capture;
 /// <param name="Begun">When the first bytes arrived. The snapshot has the state of a moment just before that.</param>
 /// <param name="AuthAndMembers">The users, roles and members that the cluster reported just before the snapshot.</param>
 /// <param name="AccountRows">
-/// The rows of the snapshot's users and roles. Null if those changed while the snapshot began, because they might then not match
-/// <c>AuthAndMembers</c>.
+/// A temporary file with the rows of the snapshot's users and roles. It is null if users or roles differed between the readings
+/// just before and just after the snapshot began, because the rows might then not match <c>AuthAndMembers</c>.
 /// </param>
 internal sealed record SnapshotDownload(ScratchFile File, SnapshotSummary Content, BackupTime Begun,
     AuthAndMembers AuthAndMembers, ScratchFile? AccountRows) : IDisposable
 {
-    /// <param name="known">What was last read of users and roles.</param>
+    /// <param name="known">
+    /// The previous reading of users and roles, which is reused if they have not changed; null if there is none.
+    /// </param>
     /// <exception cref="IOException">The disk is full or fails, or the snapshot is damaged.</exception>
     /// <exception cref="RpcException">The member was lost.</exception>
     public static async Task<SnapshotDownload> RunAsync(SourceMember source, IBackupStore store, BackupClock clock,

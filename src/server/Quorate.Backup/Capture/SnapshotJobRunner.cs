@@ -12,7 +12,10 @@ namespace Quorate.Backup.Capture;
 /// hashes. Changes continue to be received meanwhile, because the cluster might compact them before a job ends. A job is
 /// cancelled when the watch ends, because the cluster may have been replaced after that.
 /// </summary>
-/// <param name="member">The index of the endpoint that is followed. After a failure the others are asked too.</param>
+/// <param name="member">
+/// The index of the followed member in <c>BackupRunOptions.Sources</c>. A job uses that member, and moves on to the next one
+/// after each failure.
+/// </param>
 /// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
 internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSeries series, SegmentWriter writer, long first)
     : IAsyncDisposable
@@ -20,8 +23,8 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
     private const long HashInterval = 3_600_000;
 
     /// <summary>
-    /// After a copy of the users and roles, or a hash, the next job of that kind waits this many times as long as the job took,
-    /// but at most an hour.
+    /// After a copy of the users and roles, or a hash, the next job of that kind is held back for this many times as long as the
+    /// job took, which limits the load on the cluster. This pause is at most an hour.
     /// </summary>
     private const int PauseFactor = 20;
 
@@ -41,20 +44,24 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
     private bool HasBase => series.NewestBase is not null;
 
     /// <summary>
-    /// The task that the follower should wait for. It is null if no job runs, or if a finished snapshot is ahead of the changes
-    /// received so far.
+    /// The task of the current job, on which <c>ChangeFollower</c> waits so that it wakes when the job ends. It is null if there
+    /// is no job. It is also null while a downloaded base snapshot is ahead of the changes received so far, because that result
+    /// cannot be taken yet.
     /// </summary>
     public Task? Awaited => _job is { IsCompleted: false } || HasResult ? _job : null;
 
-    /// <summary>Whether a job has ended, and all changes up to its snapshot have been received.</summary>
+    /// <summary>
+    /// Whether a job has ended and its result can be taken. For a new base snapshot, all changes up to the snapshot's revision
+    /// must have been received too.
+    /// </summary>
     public bool HasResult => _job is { IsCompleted: true }
         && (_job.GetAwaiter().GetResult().NewBase?.Content.Revision ?? 0) <= writer.Revision;
 
     /// <summary>
-    /// Starts the first job that is due of a base snapshot, a copy of users and roles, and a hash. It does nothing while another
-    /// job runs, or its result has not been taken.
+    /// Starts the first of these jobs that is due: a base snapshot, a copy of users and roles, or a hash. It does nothing while
+    /// another job runs, or that job's result has not been taken.
     /// </summary>
-    /// <param name="authAndMembers">What was last read of users and roles.</param>
+    /// <param name="authAndMembers">The last reading of users, roles and members; null if there is none yet.</param>
     public void StartIfDue(AuthAndMembers? authAndMembers)
     {
         BackupTime now = run.Clock.Now;
@@ -81,8 +88,8 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
     }
 
     /// <summary>
-    /// Adds the result of the job to the segment. Returns true for a base snapshot: the segment must then be saved, and
-    /// <see cref="StartSavingBase"/> be called.
+    /// Takes the result of the finished job, and adds its hash or its copy of users and roles to the open segment. Returns true
+    /// if the job has downloaded a base snapshot. The caller must then save the segment, and call <see cref="StartSavingBase"/>.
     /// </summary>
     public bool TakeResult()
     {
@@ -118,7 +125,10 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
         return false;
     }
 
-    /// <summary>Writes the downloaded snapshot into the store, after the queued changes up to its revision.</summary>
+    /// <summary>
+    /// Starts a job that writes the downloaded base snapshot into the store. It first waits until the queued segments are
+    /// durable, so that the store never has a snapshot without the changes up to its revision.
+    /// </summary>
     public void StartSavingBase()
     {
         SnapshotDownload snapshot = _job!.GetAwaiter().GetResult().NewBase!;
@@ -136,8 +146,9 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
     }
 
     /// <summary>
-    /// Whether a new base snapshot is needed. The age of the last one is the larger of those by the two clocks, because the
-    /// steady clock misses the time between two runs, and the host's clock may have been set back.
+    /// Whether a new base snapshot is needed, because the last one is missing, damaged, too old, or dated in the future. Its age
+    /// is the larger of those by the two clocks, because the steady clock misses the time between two runs, and the host's clock
+    /// may have been set back.
     /// </summary>
     private bool IsBaseDue(BackupTime now) => series.NewestBase is not { Begun: { } last } newest
         || run.Retention.HasFoundDamaged(series.Name, newest.File) || last.Wall - now.Wall > Future
@@ -152,8 +163,8 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
             await using var source = new SourceMember(options);
             await using var patient = new SourceMember(options with { CallTimeout = s_longestCall });
 
-            // The first read is linearizable, so afterwards this member has applied all changes that the backup has. Then check
-            // that it has the same keys as the followed member.
+            // The job may use another member than the followed one. ReadHeadAsync is linearizable, so afterwards this member has
+            // applied all changes that the backup has. HasAsync then checks that it has the same sampled keys.
             return (await source.ReadHeadAsync(_ended.Token).ConfigureAwait(false)).ClusterId == series.Head.ClusterId
                 && await source.HasAsync(sample, revision, _ended.Token).ConfigureAwait(false)
                 ? await job(pace == run.Hashes ? patient : source, revision).ConfigureAwait(false)
@@ -211,7 +222,8 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
-            // etcd 3.4 has no hash of the revision of its last compaction. The next revision has one.
+            // The revision was compacted meanwhile, or it is that of the last compaction, for which etcd 3.4 has no hash. This is
+            // no failure: a later revision is hashed instead.
             return new Result();
         }
     }
@@ -241,7 +253,8 @@ internal sealed class SnapshotJobRunner(BackupRunContext run, int member, OpenSe
     }
 
     /// <summary>
-    /// The result of a job. All its properties are unset after a failure, and after the job that saves a base snapshot.
+    /// The result of a job. All its properties are unset after a failure, after a hash of a compacted revision was requested, and
+    /// after the job that saves a base snapshot.
     /// </summary>
     private sealed record Result
     {

@@ -33,7 +33,10 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
         (await ReadAsync(new RangeRequest { Key = s_zero, RangeEnd = s_zero, Revision = revision, CountOnly = true },
             cancellation).ConfigureAwait(false)).Count;
 
-    /// <summary>Whether the cluster had these keys at a revision, which it must not have compacted.</summary>
+    /// <summary>
+    /// Whether the cluster matched a sample at a revision: each sampled key had the recorded digest, and the number of all keys
+    /// was the recorded one, if the sample has that number. The revision must not be compacted.
+    /// </summary>
     public async Task<bool> HasAsync(Sample sample, long revision, CancellationToken cancellation)
     {
         RangeResponse[] answers = await Task.WhenAll(sample.Keys.Select(sampled =>
@@ -43,7 +46,9 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
             && (!sample.HasCount || sample.Count == await CountKeysAsync(revision, cancellation).ConfigureAwait(false));
     }
 
-    /// <summary>Asks for the hash of the history up to a revision. The member reads its whole database for this.</summary>
+    /// <summary>
+    /// Asks for the hash of the key history up to a revision (HashKV). The member reads all stored keys for this.
+    /// </summary>
     public async Task<ClusterHash> ReadHashAsync(long revision, CancellationToken cancellation)
     {
         HashKVResponse response = await CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls)

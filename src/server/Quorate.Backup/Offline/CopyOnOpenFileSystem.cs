@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Backup.Offline;
 
 /// <summary>Opens files as <see cref="InMemoryFileCopy"/>s, so that work on a database leaves the disk as it is.</summary>
-/// <param name="patience">How long to try to read a file that a running member changes; 0 for without end.</param>
+/// <param name="patience">How long to keep trying to read a file that a running member changes; 0 for no limit.</param>
 internal sealed class CopyOnOpenFileSystem(TimeSpan patience) : IFileSystem
 {
     public IFile Open(string path, OpenMode mode) => InMemoryFileCopy.Open(path, patience);

@@ -29,7 +29,9 @@ internal sealed class DatabaseEditor(string directory, TimeSpan timeout, EtcdLog
     }
 
     /// <summary>Changes the storage version, one minor version at a time.</summary>
-    /// <param name="force">Whether to write the version even if it is unknown, or cannot read all entries of the log.</param>
+    /// <param name="force">
+    /// Whether to write the target version even if it or the current version is unsupported, or if the log prevents a downgrade.
+    /// </param>
     /// <exception cref="BackupException">The database is missing or in use, or cannot have that version.</exception>
     public void Migrate(Version target, bool force)
     {

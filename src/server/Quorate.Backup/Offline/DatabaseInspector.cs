@@ -77,7 +77,7 @@ internal sealed class DatabaseInspector(string path, TimeSpan timeout)
         var scan = new SpaceUsageScan(keyspace, request, ranges, ValueLengthCache.CapacityFor(keyspace, ranges));
         while (scan.Step())
         {
-            // Run the steps without pauses, because no clients have to be served in between.
+            // A server would pause between the steps of the scan to serve clients. Here there are none, so the loop is empty.
         }
 
         SpaceResponse response = scan.Finish(backend);
@@ -140,7 +140,9 @@ internal sealed class DatabaseInspector(string path, TimeSpan timeout)
     }
 
     /// <param name="Keys">The number of keys that exist at the last revision.</param>
-    /// <param name="Size">In bytes.</param>
-    /// <param name="StorageVersion">Empty before etcd 3.6.</param>
+    /// <param name="Size">The size of the database in bytes.</param>
+    /// <param name="StorageVersion">
+    /// The storage version that the database records; empty if it has none, as before etcd 3.6.
+    /// </param>
     public sealed record Status(uint Hash, long Revision, int Keys, long Size, string StorageVersion);
 }

@@ -20,7 +20,9 @@ internal sealed class DirectoryOwner : IDisposable
         _earlierEntries = missingName is null ? Directory.GetFileSystemEntries(directory.Path) : [];
     }
 
-    /// <summary>Returns the owner of a directory or, if the path is none yet, of the nearest directory above it.</summary>
+    /// <summary>
+    /// Returns the owner of the directory at a path or, if there is no such directory yet, of the nearest one above it.
+    /// </summary>
     /// <returns>Null unless this process runs as root on Linux and the owner is another user.</returns>
     public static DirectoryOwner? Of(string path)
     {
@@ -75,7 +77,8 @@ internal sealed class DirectoryOwner : IDisposable
     {
         using var file = PathHandle.Open(path, follows: false);
 
-        // Skip a file with several links. The user could have made it a hard link to a file of root in another place.
+        // Only root's files change their owner. Also skip a file with several hard links, because the user could have linked a
+        // file of root from another place into this directory in order to be given it.
         if (file.User != PathHandle.Root || !(file.IsDirectory || file.Links == 1))
         {
             return;

@@ -21,7 +21,10 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
     private const int Chunk = 16 << 20;
     private const int PageOfMemory = 1 << 16;
 
-    /// <summary>The bytes of address space that are reserved for writes beyond the end of the file.</summary>
+    /// <summary>
+    /// The bytes of address space that are reserved, in addition to a multiple of the file's length, so that the copy can grow.
+    /// The portable file layer reserves only a quarter of this.
+    /// </summary>
     private const long Headroom = 1L << 30;
 
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
@@ -37,7 +40,8 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
         Length = file.Length;
         if (s_files.IsPortable)
         {
-            // Reserve less room here, because Windows counts this memory as used even if it is never touched.
+            // The portable file layer is the one for systems other than Linux. Reserve less room with it, because Windows counts
+            // this memory as used even if it is never touched.
             _room = (2 * Length) + (Headroom / 4);
             _start = Allocate();
             return;
@@ -95,7 +99,10 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
         }
     }
 
-    /// <summary>Whether a member has the database open.</summary>
+    /// <summary>
+    /// Whether a member has the database open, which its lock on the file shows. It is false if the file is missing, or an I/O
+    /// error prevents the check.
+    /// </summary>
     public static bool IsInUse(string path)
     {
         try
@@ -192,8 +199,8 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
     }
 
     /// <summary>
-    /// Maps the file copy-on-write, so that its pages are read only when they are needed. That is safe because the lock keeps
-    /// members from changing the file.
+    /// Maps the file copy-on-write, so that its pages are read only when they are needed. That is safe because the lock that
+    /// <c>TryExcludeMember</c> has taken keeps members from changing the file.
     /// </summary>
     private void MapContent()
     {
@@ -215,7 +222,8 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
         byte[] before = Metas();
         do
         {
-            // Wait briefly for a commit to happen. Starting just after one leaves the most time until the next.
+            // Wait briefly for a commit, which shows as a change of the meta pages. Starting to read just after a commit leaves
+            // the most time until the next.
             for (int wait = 0; wait < 60 && Metas().AsSpan().SequenceEqual(before); wait++)
             {
                 Thread.Sleep(2);
@@ -236,8 +244,8 @@ internal sealed unsafe partial class InMemoryFileCopy : IFile
     }
 
     /// <summary>
-    /// Returns the first bytes of the first meta page, and of every place where the second one may be, since the page size is not
-    /// known here.
+    /// Returns the first bytes of the database's two meta pages, one of which changes with each commit. The page size is not
+    /// known here, so the second page is read at its offset for each page size from 1 to 64 KiB.
     /// </summary>
     private byte[] Metas()
     {

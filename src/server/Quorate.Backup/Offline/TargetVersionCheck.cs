@@ -3,7 +3,9 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Offline;
 
-/// <summary>Whether a version of etcd starts on a data directory and sees the same members (spec 05 §6).</summary>
+/// <summary>
+/// Checks whether a given version of etcd would start on a data directory, and see the same members there (spec 05 §6).
+/// </summary>
 internal static class TargetVersionCheck
 {
     /// <summary>Returns each reason why the target version must not be started on the directory, with its remedy.</summary>

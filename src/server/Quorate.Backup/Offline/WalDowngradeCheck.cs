@@ -6,7 +6,10 @@ using Quorate.Storage.Wal;
 
 namespace Quorate.Backup.Offline;
 
-/// <summary>Whether a log can be read by an older version of etcd: it may hold nothing that came later (spec 05 §6).</summary>
+/// <summary>
+/// Checks whether an older version of etcd can read a member's write-ahead log. The log must have no request field that was
+/// introduced after that version (spec 05 §6).
+/// </summary>
 internal static class WalDowngradeCheck
 {
     /// <summary>The number of the only request field that was added after etcd 3.5. Only etcd's own tests write it.</summary>

@@ -41,8 +41,9 @@ internal static class WalOnlyReader
     }
 
     /// <summary>
-    /// Whether applying the log's own entries leads to a snapshot's state. It does not for a snapshot of term 1, which a restore
-    /// has made, nor for one whose last entry is not in the log, which a leader has sent.
+    /// Whether applying the log's own entries leads to a snapshot's state. It does for the empty snapshot at index 0. It does not
+    /// for a later snapshot of term 1, which a restore has made, nor for one whose last entry is not in the log, which a leader
+    /// has sent.
     /// </summary>
     private static bool ResultsFromEntries(WalSnapshot snapshot, WalContents log) => snapshot.Index == 0
         || (snapshot.Term > 1 && snapshot.Index <= (ulong)log.Entries.Count

@@ -13,7 +13,7 @@ namespace Quorate.Backup.Recovery;
 /// <summary>Makes a new cluster of one member from the most complete directory of a cluster that has lost its quorum.</summary>
 internal static class QuorumRecovery
 {
-    /// <param name="answering">The result of <see cref="RunningPeerFinder"/>.</param>
+    /// <param name="answering">The descriptions of the members that still respond, from <see cref="RunningPeerFinder"/>.</param>
     /// <exception cref="BackupException">A member of the old cluster may still run.</exception>
     public static void CheckStopped(SurvivingMembers survivors, IReadOnlyList<string> answering)
     {
@@ -60,7 +60,10 @@ internal static class QuorumRecovery
         }
     }
 
-    /// <summary>Writes an empty database and the log without its snapshots, so that the start applies every entry.</summary>
+    /// <summary>
+    /// Writes the files for a member whose database is lost: an empty database, and a log with all entries but no snapshot
+    /// records. At its start, the member then rebuilds the database by applying every entry.
+    /// </summary>
     private static void WriteForReplay(DirectoryReport best, RestoreTarget target)
     {
         const int EntriesInWrite = 256;

@@ -8,8 +8,9 @@ using Quorate.Transport.Tls;
 namespace Quorate.Backup.Recovery;
 
 /// <summary>
-/// Finds members that still run. It only opens a connection to each peer URL, because a request may need a peer's certificate.
-/// A member does not count if it says at its client URL that it has no data and finds no cluster.
+/// Finds the members of a cluster that still run. It only opens a connection to each peer URL and sends no request, because a
+/// request may need a peer's certificate. A member that accepts the connection still does not count if it says at its client URL
+/// that it has no data and finds no cluster.
 /// </summary>
 /// <param name="readTls">Returns the TLS settings for client URLs. It is called only if they are needed.</param>
 internal sealed class RunningPeerFinder(Func<TlsClient> readTls)
@@ -27,7 +28,7 @@ internal sealed class RunningPeerFinder(Func<TlsClient> readTls)
     /// <summary>The pause before an empty member is asked again.</summary>
     public TimeSpan Pause { get; init; } = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>Returns a text such as "m2 answers at URL" for each peer URL at which the old cluster may still run.</summary>
+    /// <summary>Returns a text such as "m2 responds at URL" for each peer URL at which the old cluster may still run.</summary>
     public IReadOnlyList<string> FindAnswering(IEnumerable<ClusterMember> members)
     {
         IEnumerable<Task<string?>> checks = members.DistinctBy(member => string.Join(',', member.PeerUrls))

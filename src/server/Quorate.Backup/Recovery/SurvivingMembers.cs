@@ -37,8 +37,8 @@ internal sealed class SurvivingMembers
         Whole = [.. WithWholeLog.Where(report => report.DatabaseLoss is null).DistinctBy(report => report.MemberId)];
         Candidate = Whole.Count > 0 ? Whole[0] : Best;
 
-        // Include the candidate's own memberships. It counts votes by the membership that it knows, even if another member knows
-        // a later one.
+        // Take the candidate's memberships first, and add those of other directories from its commit index on. The candidate's
+        // own count even if another member knows a later one, because it counts votes by the membership that it knows.
         Memberships = [.. Candidate.Memberships.Views.Concat(Reports.SelectMany(report => report.Memberships.Views))
             .Where(each => each.Index >= Candidate.State.Commit).Select(each => each.View)];
     }
@@ -48,13 +48,21 @@ internal sealed class SurvivingMembers
 
     public DirectoryReport Best => Reports[0];
 
-    /// <summary>One directory of each member that can start, because its log and its database are whole.</summary>
+    /// <summary>
+    /// One directory of each member that can start, most complete first. Its log and its database are intact, it was not wiped
+    /// (<c>WasWiped</c>), and it has no fence, which is a record that forbids its start.
+    /// </summary>
     public IReadOnlyList<DirectoryReport> Whole { get; }
 
-    /// <summary>The most complete directory on which a member can start, if there is one.</summary>
+    /// <summary>
+    /// The most complete directory on which a member can start. If there is none, it is the most complete directory of all.
+    /// </summary>
     public DirectoryReport Candidate { get; }
 
-    /// <summary>The memberships that may be in force. The first one is known to be committed.</summary>
+    /// <summary>
+    /// The memberships that may be in force, because the logs may have changes that are not known to be committed. The first one
+    /// is that at the commit index of <c>Candidate</c>.
+    /// </summary>
     public IReadOnlyList<ClusterView> Memberships { get; }
 
     /// <summary>The members of any of the <see cref="Memberships"/>.</summary>
@@ -75,7 +83,9 @@ internal sealed class SurvivingMembers
     public bool MayHaveLost =>
         Electorates.Any(voters => voters.Count == 0 || voters.Count(LacksLog) >= QuorumOf(voters));
 
-    /// <summary>The voters that may have entries which are not here.</summary>
+    /// <summary>
+    /// The ids of the voters without an intact log among these directories. They may hold entries that are missing here.
+    /// </summary>
     public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(LacksLog);
 
     private IEnumerable<DirectoryReport> WithWholeLog =>
@@ -90,7 +100,8 @@ internal sealed class SurvivingMembers
 
     /// <summary>
     /// Whether a directory was emptied and bootstrapped again under the id of a member that had already run. Its log then lacks
-    /// what that member had acknowledged.
+    /// what that member had acknowledged. The sign is that the log has only the initial entries, of term 1, while another
+    /// directory has a later term and knows the member as started.
     /// </summary>
     public bool WasWiped(DirectoryReport report) => report.LastTerm <= 1
         && Reports.Any(other => other.Cluster.StatusOf(report.MemberId) == MembershipStatus.Started && other.LastTerm > 1);
@@ -99,7 +110,9 @@ internal sealed class SurvivingMembers
 
     public int CountPresent(IReadOnlyList<ulong> voters) => voters.Count(IsPresent);
 
-    /// <summary>The name of a member, or its id if it has no name of its own.</summary>
+    /// <summary>
+    /// Returns the name of a member. If it has no known name, or shares it with another member, it returns the id in hexadecimal.
+    /// </summary>
     public string NameOf(ulong id)
     {
         ClusterMember[] named = [.. Reports.Select(report => report.LastKnown).Concat(AllMembers)
@@ -112,8 +125,9 @@ internal sealed class SurvivingMembers
     private bool LacksLog(ulong id) => WithWholeLog.All(report => report.MemberId != id);
 
     /// <summary>
-    /// Throws if the directories have diverged into separate clusters, for example because one was already recovered alone.
-    /// Recovering from them together would hide that they hold different histories.
+    /// Throws if the directories have diverged into separate clusters, for example because one was already recovered alone. The
+    /// signs are that two members each see themselves as the only voter, or that two logs differ at a committed index. Recovering
+    /// from them together would hide that they hold different histories.
     /// </summary>
     private void CheckForSecondCluster()
     {

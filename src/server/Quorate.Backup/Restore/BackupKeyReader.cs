@@ -12,12 +12,12 @@ namespace Quorate.Backup.Restore;
 internal static class BackupKeyReader
 {
     /// <summary>
-    /// Returns the keys of a range as they were at a point, in their order. Before the first one, the database is made in a
-    /// temporary file.
+    /// Returns the keys of a range, with their values, as they were at a restore point, in the order of the keys. When the
+    /// enumeration begins, the database of that point is first rebuilt in a temporary file.
     /// </summary>
-    /// <param name="point">From <see cref="RestorePoint.Find"/>.</param>
-    /// <param name="rangeEnd">As in a request: empty for one key, and a zero byte for all from the key on.</param>
-    /// <param name="maxBytes">The memory for sorting keys. More keys need more passes over the database.</param>
+    /// <param name="point">The state to read, from <see cref="RestorePoint.Find"/>.</param>
+    /// <param name="rangeEnd">The exclusive end of the range; empty for one key, and a zero byte for all from the key on.</param>
+    /// <param name="maxBytes">The memory for sorting keys. If they do not fit, the database is read in several passes.</param>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
     public static IEnumerable<KeyValue> Read(RestorePoint point, ByteString key, ByteString rangeEnd,
         ProgressCallback? progress = null, long maxBytes = 48 << 20)

@@ -14,8 +14,8 @@ namespace Quorate.Backup.Restore;
 internal static class BackupRestore
 {
     /// <summary>
-    /// The time to live for a restored lease whose own is not known. It is long, because keys that outlive their owner can be
-    /// deleted by hand, whereas keys that vanish before anybody has looked are lost.
+    /// The time to live for a restored lease whose original time to live is not known. It is long, because keys that outlive
+    /// their owner can be deleted by hand, whereas keys that vanish before anybody has looked are lost.
     /// </summary>
     public const long DefaultLeaseSeconds = 86_400;
 
@@ -51,8 +51,9 @@ internal static class BackupRestore
             LeaseSeconds = leaseSeconds,
         };
 
-        // All members of the new cluster must get the same revision. A later series changes the result, and it may have been
-        // begun by following the members that were restored a minute ago.
+        // All members of the new cluster must get the same revision. It depends on the last revision of all series, and a later
+        // series may have been begun by following the members that were restored a minute ago. So refuse if the later series
+        // change the result.
         if (!keepsRevision && members > 1
             && plan.RaisedRevision != Raise(catalog.Histories.Where(each => each.Number <= series.Number)))
         {
@@ -65,7 +66,7 @@ internal static class BackupRestore
         return plan;
     }
 
-    /// <summary>Writes the files of a member into the target, and completes it.</summary>
+    /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
     public static Result Run(BackupCatalog catalog, RestorePlan plan, RestoreTarget target, NewCluster cluster,
@@ -131,13 +132,20 @@ internal static class BackupRestore
         ((histories.Max(series => series.End) / RevisionStep) + 2) * RevisionStep;
 
     /// <param name="BaseRevision">The revision of the base snapshot that was used.</param>
-    /// <param name="Time">When the backup received the revision; null if it came as part of the snapshot.</param>
+    /// <param name="Time">
+    /// When the backup received the restored revision, in milliseconds since 1970; null if that is the revision of the base
+    /// snapshot.
+    /// </param>
     /// <param name="Token">
     /// The text with which the other members are restored to the same state; see <see cref="RestoreToken"/>.
     /// </param>
     /// <param name="Notes">Messages for the operator. They also describe what the next two parameters report.</param>
-    /// <param name="AreAccountsUncertain">Whether users and roles may not be those of the moment.</param>
-    /// <param name="GuessedLeases">The leases whose own time is not known.</param>
+    /// <param name="AreAccountsUncertain">
+    /// Whether the restored users and roles may differ from those at the restore point.
+    /// </param>
+    /// <param name="GuessedLeases">
+    /// The ids of the leases that got the default time to live, because their own is not known.
+    /// </param>
     public sealed record Result(long BaseRevision, long? Time, string Token, IReadOnlyList<string> Notes,
         bool AreAccountsUncertain, IReadOnlyList<long> GuessedLeases);
 }

@@ -2,14 +2,16 @@ using Quorate.Backup.Archive;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>Chooses the base snapshot that a state is made from.</summary>
+/// <summary>Chooses the base snapshot from which a past state of the cluster is restored.</summary>
 internal static class BaseSnapshotPicker
 {
-    /// <summary>Copies the database of the newest snapshot that is whole and not later than a point.</summary>
+    /// <summary>
+    /// Copies the database of the newest intact base snapshot from which a point can be restored, and returns its name.
+    /// </summary>
     /// <param name="chosen">The only snapshot to try; null to try all candidates.</param>
     /// <param name="notes">Receives a line for each damaged snapshot that is skipped.</param>
     /// <exception cref="BackupException">The series has no suitable snapshot.</exception>
-    /// <exception cref="DamagedBackupException">All are damaged.</exception>
+    /// <exception cref="DamagedBackupException">All suitable snapshots are damaged.</exception>
     public static BaseSnapshotName Copy(RestorePoint point, BaseSnapshotName? chosen, Stream target, List<string> notes,
         ProgressCallback progress)
     {

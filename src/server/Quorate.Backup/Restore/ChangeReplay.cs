@@ -7,8 +7,9 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// Adds the changes after a snapshot to its database, as the rows that a member would have written for them (spec 05 §5).
-/// A day of changes can be many times as large as the database, so obsolete rows are deleted whenever it has grown by half.
+/// Adds the changes after a snapshot to its database, as the rows that a member would have written for them (spec 05 §5). A day
+/// of changes can be many times as large as the database. So unless the caller needs the old revisions, obsolete rows are deleted
+/// whenever the database has grown by half.
 /// </summary>
 internal sealed class ChangeReplay
 {
@@ -27,13 +28,19 @@ internal sealed class ChangeReplay
     private ChangeReplay(Backend backend, long from, long to, long keptFrom) =>
         (_backend, _revision, _to, _keptFrom, _prunedSize) = (backend, from, to, keptFrom, backend.DataSize);
 
-    /// <summary>When the backup received the last revision; null if it came as part of the snapshot.</summary>
+    /// <summary>
+    /// When the backup received the last change that was added, in milliseconds since 1970; null if none was added to the
+    /// snapshot.
+    /// </summary>
     public long? Time { get; private set; }
 
-    /// <param name="backend">The database of the base.</param>
+    /// <param name="backend">The database of the base snapshot <c>start</c>, to which the changes are added.</param>
     /// <param name="to">The last revision to add.</param>
-    /// <param name="keptFrom">The first revision whose rows are all kept; 0 to delete nothing.</param>
-    /// <param name="metadata">Gets the other records; null if only keys matter.</param>
+    /// <param name="keptFrom">
+    /// Obsolete rows are deleted only until the replay reaches this revision, so it and all later ones stay readable; 0 to delete
+    /// nothing.
+    /// </param>
+    /// <param name="metadata">Receives the changes and the records of leases, users and roles; null if only keys matter.</param>
     /// <exception cref="DamagedBackupException">The changes cannot be read, or one is missing.</exception>
     public static ChangeReplay Run(BackupSeries series, BaseSnapshotName start, long to, long keptFrom, Backend backend,
         MetadataReplay? metadata, ProgressCallback progress)
@@ -43,8 +50,10 @@ internal sealed class ChangeReplay
             || (metadata is not null && segment.Through == start.Revision && segment.Number >= start.Number))];
         long total = segments.Where(segment => segment.After < to).Sum(segment => series.Files[segment.Name]), done = 0;
 
-        // Find the segment numbers at which to start and stop. After a rollback to version 0.2.0, a snapshot without a number can
-        // follow numbered segments, and a segment without a number can overlap the numbered ones that record the users.
+        // "previous" is the number of the last segment so far, by which missing segments are noticed. "needed" is the last
+        // numbered segment that begins by the target revision. Both need a search because of rollbacks to version 0.2.0, which
+        // wrote files without numbers: its snapshot can follow numbered segments, and its segment can reach the target before the
+        // overlapping numbered ones, which record the users, have been read.
         int previous = start.Number > 0 ? start.Number
             : series.Segments.LastOrDefault(segment => !segment.IsOld && segment.Through < start.Revision).Number;
         int needed = segments.LastOrDefault(segment => !segment.IsOld && segment.After <= to).Number;

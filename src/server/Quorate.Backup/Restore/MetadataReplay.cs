@@ -9,8 +9,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// Finds the leases, users and roles of a restore point in the records after a base snapshot, and writes them into its database.
-/// A backup learns of them a little later than they are changed, so records after the point are needed too.
+/// Finds the leases, users and roles of a restore point in the records after a base snapshot, and writes them into the restored
+/// database. A backup learns of them a little after they are changed, so records after the point are needed too.
 /// </summary>
 /// <param name="info">The record from the base snapshot's info file; null if that file is missing or damaged.</param>
 internal sealed class MetadataReplay(RestorePoint point, Record? info)
@@ -20,14 +20,17 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     /// <summary>The precision in milliseconds to which the time of a restore point is known.</summary>
     private const long Inexactness = 1000;
 
-    /// <summary>The lease of each key that was put with one, by a hash of the key.</summary>
+    /// <summary>
+    /// The lease id of each key whose last change since the base snapshot attached it to a lease, by a digest of the key.
+    /// </summary>
     private readonly Dictionary<UInt128, long> _leased = [];
     private readonly Dictionary<long, long> _seconds = [];
     private readonly long _since = info is null ? 0 : BackupTime.Of(info).Steady;
     private readonly AuthAndMembers? _ofBase = info?.Base.AuthAndMembers;
 
     /// <summary>
-    /// The last reading of users and roles up to the restore point. The next field has the first reading after the point.
+    /// The last reading of users and roles up to the restore point; null if none is known. <c>_next</c> has the first reading
+    /// after that point.
     /// </summary>
     private AuthAndMembers? _wanted = info?.Base.AuthAndMembers;
     private AuthAndMembers? _next;
@@ -37,7 +40,11 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     private bool _isPastChanges;
     private string? _loss;
 
-    /// <summary>Whether all records that matter have been seen, so that later segments need not be read.</summary>
+    /// <summary>
+    /// Whether later segments need not be read. That is so once a segment has ended with a reading of users and roles from after
+    /// the restore point and with no lease left to look up, and the copy of users and roles to restore is decided. Segments of
+    /// the old format end with no such position, so for them a change after the restore point is enough.
+    /// </summary>
     public bool IsComplete => _position is null
         ? _isPastChanges
         : _position.AuthAndMembersRead is { } read && !IsByPoint(read) && (HasWantedAccounts || _isPastCopy)
@@ -76,14 +83,14 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     }
 
     /// <param name="isAfterChanges">
-    /// Whether the record comes from a segment after the one that has the last restored revision.
+    /// Whether the database had already reached the restored revision before the record's segment began.
     /// </param>
     public void Add(Record record, bool isAfterChanges)
     {
         _position = record.Position ?? _position;
         _isPastChanges |= IsPast(record);
 
-        // After the restore point, do not overwrite a known time to live. The id may have been granted again for another lease.
+        // After the restore point, do not overwrite a known time to live, because the id may by then belong to a new lease.
         if (record.Lease is { } lease && !((isAfterChanges || _isPastChanges) && _seconds.ContainsKey(lease.Id)))
         {
             _seconds[lease.Id] = lease.TtlSeconds;
@@ -139,7 +146,7 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
     public void NoteLoss(string what) => _loss ??= what;
 
     /// <summary>Writes leases, users and roles into the database. Returns notes about them for the operator.</summary>
-    /// <param name="leaseSeconds">For leases whose own time is not known.</param>
+    /// <param name="leaseSeconds">The time to live for leases whose original time to live is not known.</param>
     public IReadOnlyList<string> Write(Backend backend, long leaseSeconds)
     {
         List<string> notes = [.. WriteLeases(backend, leaseSeconds)];
@@ -235,8 +242,8 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
             yield return $"Users and roles are those of {TimeText.Text(info!.Time)}, when the first snapshot was taken.";
         }
 
-        // The last reading may be older than the restore point. When a cluster is lost, the changes received so far are still
-        // saved, but it can no longer be asked for its users.
+        // The last reading of users and roles may be older than the restore point. When a cluster is lost, the changes received
+        // so far are still saved, but the cluster can no longer be asked for its users.
         if (_position?.AuthAndMembersRead is { } last && IsByPoint(last)
             && (last.Revision < point.Revision || last.Steady + Inexactness < point.Steady))
         {

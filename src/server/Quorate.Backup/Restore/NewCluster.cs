@@ -5,11 +5,14 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>The cluster that a restore founds.</summary>
-/// <param name="MemberId">The member whose data directory is made.</param>
+/// <summary>The members of the new cluster that a restore creates.</summary>
+/// <param name="MemberId">The id of the member whose data directory this restore writes.</param>
 internal sealed record NewCluster(ulong MemberId, IReadOnlyList<ClusterMember> Members)
 {
-    /// <summary>Takes the values of --name, --initial-advertise-peer-urls, --initial-cluster and its token.</summary>
+    /// <summary>
+    /// Builds the cluster from the values of --name, --initial-advertise-peer-urls, --initial-cluster and
+    /// --initial-cluster-token.
+    /// </summary>
     /// <exception cref="BackupException">A value is malformed, or contradicts another one.</exception>
     public static NewCluster Parse(string name, string peerUrls, string initialCluster, string token, EtcdLog log)
     {

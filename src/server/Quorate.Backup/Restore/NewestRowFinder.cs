@@ -7,7 +7,7 @@ namespace Quorate.Backup.Restore;
 /// <summary>Finds the newest row of each key in a database, whose rows are in the order of their revisions.</summary>
 internal static class NewestRowFinder
 {
-    /// <summary>The memory of one entry in bytes, in addition to its key.</summary>
+    /// <summary>The estimated memory in bytes of one <c>Entry</c> in a sorted set, in addition to the bytes of its key.</summary>
     private const int EntryBytes = 130;
 
     private static readonly Comparer<Entry> s_byKey =

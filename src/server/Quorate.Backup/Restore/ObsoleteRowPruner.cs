@@ -23,7 +23,10 @@ internal sealed class ObsoleteRowPruner
     private readonly Backend _backend;
     private readonly int _keysInPass;
 
-    /// <summary>The newest row whose key did not fit into this pass.</summary>
+    /// <summary>
+    /// The database key of the newest row that this pass has skipped because <c>_seen</c> was full; null if there is none. The
+    /// next pass starts at that row.
+    /// </summary>
     private byte[]? _nextPass;
 
     private ObsoleteRowPruner(Backend backend, int keysInPass) => (_backend, _keysInPass) = (backend, keysInPass);
@@ -38,8 +41,11 @@ internal sealed class ObsoleteRowPruner
         }
     }
 
-    /// <summary>Returns the row at which the next pass starts; null if none is needed.</summary>
-    /// <param name="start">Empty for the last row.</param>
+    /// <summary>
+    /// Makes one pass from a row back to the oldest one, and deletes obsolete rows. Returns the database key of the row at which
+    /// the next pass starts; null if no further pass is needed.
+    /// </summary>
+    /// <param name="start">The database key of the row to start at; empty for the newest row.</param>
     private byte[]? Pass(byte[] start)
     {
         _seen.Clear();
@@ -53,7 +59,10 @@ internal sealed class ObsoleteRowPruner
         return _nextPass;
     }
 
-    /// <summary>Collects the deletions of one commit. Returns the row at which to continue; null at the end.</summary>
+    /// <summary>
+    /// Reads backwards from a row, and queues the deletions for one commit. Returns the database key of the row at which to
+    /// continue; null if the oldest row was reached.
+    /// </summary>
     private byte[]? Step(byte[] start)
     {
         using BoltReadTransaction transaction = _backend.BeginRead();
@@ -68,7 +77,8 @@ internal sealed class ObsoleteRowPruner
             }
             else if (!_seen.Add(key) || RevisionKey.Decode(cursor.Key).IsTombstone || cursor.Value.IsEmpty)
             {
-                // An empty row is the marker with which an earlier restore has raised the revision. It is obsolete too.
+                // The row is obsolete if a newer row of its key was seen, or if it records a deletion. So is an empty row, which
+                // is the marker with which an earlier restore has raised the revision.
                 _backend.Delete(Buckets.Key, cursor.Key.ToArray());
             }
         }

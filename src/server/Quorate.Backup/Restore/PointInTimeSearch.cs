@@ -10,7 +10,7 @@ namespace Quorate.Backup.Restore;
 /// </summary>
 internal static class PointInTimeSearch
 {
-    /// <param name="time">In milliseconds since 1970.</param>
+    /// <param name="time">The time to restore, in milliseconds since 1970.</param>
     /// <exception cref="BackupException">The backup does not have that time, or has it several times.</exception>
     public static RestorePoint Find(BackupCatalog catalog, IReadOnlyList<BackupSeries> histories, long time)
     {
@@ -40,8 +40,9 @@ internal static class PointInTimeSearch
             }
         }
 
-        // If no segment covers the time, it may fall between two runs of the backup. The series still covers such a pause, even
-        // if a later series seems to end earlier because the clock was set back.
+        // If no segment covers the time, it may fall into a pause between two runs of the backup, which shows as a gap between
+        // two segments of one series. That series covers the pause, even if a later series seems to end earlier because the clock
+        // was set back.
         covering = covering.Count > 0 ? covering : gaps.FindAll(gap => IsPause(gap.History.Segments, gap.Index));
         if (covering.Count == 0 && histories.Where(each => each.Number >= (before?.History.Number ?? 0))
             .Select(each => FindBaseWithoutSegments(each, time)).LastOrDefault(point => point is not null) is { } alone)
@@ -51,8 +52,8 @@ internal static class PointInTimeSearch
 
         if (covering.Count == 0)
         {
-            // Any remaining gap was caused by a wrong clock. It is unknown whether the clock was wrong before or after the gap,
-            // so a time in it cannot be resolved.
+            // A gap that is no pause was caused by a wrong clock. It is unknown whether the clock was wrong before or after it,
+            // so a time in such a gap cannot be resolved. Without a gap, search from the last segment that began by that time.
             return gaps.Count == 0 && before is var (series, index) ? Resolve(series, index, time)
                 : throw new BackupException($"the backup has no data for {TimeText.Text(time)}"
                     + (before is null ? "" : ". It did not run then, or the clock of its host was wrong: use --revision")
@@ -71,8 +72,8 @@ internal static class PointInTimeSearch
     }
 
     /// <summary>
-    /// Returns the point of the newest base snapshot that was taken by the given time and is later than all remaining segments;
-    /// null if there is none.
+    /// Returns the restore point of the newest base snapshot that was taken by the given time and has a later revision than all
+    /// segments of the series, which happens if the last segments are lost. Returns null if there is no such snapshot.
     /// </summary>
     private static RestorePoint? FindBaseWithoutSegments(BackupSeries series, long time) => series.Bases
         .Where(file => series.Segments.All(segment => segment.Through < file.Revision) && series.ReadInfo(file)?.Time <= time)
@@ -148,9 +149,9 @@ internal static class PointInTimeSearch
                 }
                 else
                 {
-                    // Keep the point's steady time before the start of the next segment. The steady clock stands still between
-                    // two runs, so a reading of users in the first millisecond of the later run could otherwise count as before
-                    // the point.
+                    // If this record is the header of a later segment, keep the point's steady time from passing it. The steady
+                    // clock stands still between two runs, so without this limit a reading of users at the start of the later run
+                    // could count as made before the point.
                     long limit = BackupTime.Of(record).Steady - (record.Time > time ? 1 : 0);
                     point = record.Head is null ? point : point with { Steady = Math.Min(point.Steady, limit) };
                     found ??= revision > point.Revision ? WithNextChange(point, record, time) : null;

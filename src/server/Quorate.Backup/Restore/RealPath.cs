@@ -3,11 +3,15 @@ namespace Quorate.Backup.Restore;
 /// <summary>Compares paths that may be relative, lead through symbolic links, or not exist yet.</summary>
 internal static class RealPath
 {
-    /// <summary>Whether a path is a directory itself or lies below it.</summary>
+    /// <summary>
+    /// Whether <c>path</c> is the same as <c>directory</c> or lies below it, after symbolic links are resolved.
+    /// </summary>
     public static bool IsWithin(string path, string directory) =>
         Relative(path, directory) is var rest && !Path.IsPathRooted(rest) && rest.Split(Path.DirectorySeparatorChar)[0] != "..";
 
-    /// <summary>Returns a path as seen from a directory.</summary>
+    /// <summary>
+    /// Returns <c>path</c> relative to <c>directory</c>, after symbolic links to directories are resolved in both.
+    /// </summary>
     public static string Relative(string path, string directory) => Path.GetRelativePath(Resolve(directory), Resolve(path));
 
     private static string Resolve(string path)

@@ -10,13 +10,18 @@ namespace Quorate.Backup.Restore;
 /// <param name="Notes">Messages for the operator about how this point was chosen.</param>
 internal sealed record RestorePoint(BackupSeries History, long Revision, long Steady, IReadOnlyList<string> Notes)
 {
-    /// <summary>Whether the cluster may have had a later revision at the time that was asked for. A note says so.</summary>
+    /// <summary>
+    /// Whether the cluster may have had a later revision at the time that was asked for, because the backup was interrupted or
+    /// behind then, or has lost its last segments. <c>Find</c> returns a note that says which.
+    /// </summary>
     public bool IsUncertain { get; init; }
 
     /// <exception cref="BackupException">
     /// The requested state is not in the backup, or is there several times. The message names the choices.
     /// </exception>
-    /// <exception cref="DamagedBackupException">The segment with the time cannot be read.</exception>
+    /// <exception cref="DamagedBackupException">
+    /// A segment that is needed to find the requested time is missing or damaged.
+    /// </exception>
     public static RestorePoint Find(BackupCatalog catalog, RestoreRequest request)
     {
         IReadOnlyList<BackupSeries> histories = request.History is { } name ? [catalog.Find(name)] : catalog.Restorable;

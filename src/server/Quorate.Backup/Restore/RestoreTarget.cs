@@ -23,7 +23,8 @@ internal sealed class RestoreTarget : IDisposable
         _data = new TargetDirectory(data, RestoredMember.UnfinishedDirectory);
         if (wal.Length > 0 && RealPath.IsWithin(wal, $"{data}/member"))
         {
-            // A log below "member" is made with the other files, and moves into place with them.
+            // The WAL directory lies below "member" in the data directory. So it is written in the same staging directory as the
+            // other files, and moves into place with them.
             _walName = RealPath.Relative(wal, $"{data}/member");
         }
         else if (wal.Length > 0)
@@ -39,10 +40,10 @@ internal sealed class RestoreTarget : IDisposable
     public string WalDirectory => $"{(_separateWal ?? _data).Staging}/{_walName}";
 
     /// <summary>
-    /// Claims the data directory and the directory of the log. Throws a <see cref="BackupException"/> unless each is missing or
-    /// empty.
+    /// Prepares the data directory and the WAL directory for a restore, and creates their staging directories. Throws a
+    /// <see cref="BackupException"/> unless each is missing or empty.
     /// </summary>
-    /// <param name="wal">The directory of the log if it is not in that of the data.</param>
+    /// <param name="wal">The WAL directory; null or empty for the default, "member/wal" in the data directory.</param>
     public static RestoreTarget Claim(string data, string? wal)
     {
         var target = new RestoreTarget(data, wal ?? "");

@@ -7,9 +7,9 @@ using Quorate.Backup.Archive.Records;
 namespace Quorate.Backup.Restore;
 
 /// <summary>
-/// The text with which each further member is restored exactly as the first one was, even if the backup has grown since. It
-/// consists of the name of the series and the revision, for people to read, and then the encoded plan with a checksum that binds
-/// it to this backup.
+/// The value of --point, with which each further member is restored exactly as the first one was, even if the backup has grown
+/// since. It consists of the name of the series and the revision, for people to read, and then the encoded <c>RestorePlan</c>
+/// with a checksum that binds it to this backup.
 /// </summary>
 internal static class RestoreToken
 {

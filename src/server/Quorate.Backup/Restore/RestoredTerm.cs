@@ -19,12 +19,12 @@ internal static class RestoredTerm
     private const long Margin = 1_000_000_000;
 
     /// <summary>
-    /// Returns the term for a restore from a snapshot. It depends only on the file and the flags, so that all hosts compute the
-    /// same term.
+    /// Returns the term for a restore from a snapshot file. It depends only on that file and on <c>bump</c>, the value of
+    /// --bump-revision, so that all hosts compute the same term.
     /// </summary>
     /// <param name="stored">
-    /// The term in the snapshot. etcd 3.4 stores none, so the revision is used if it is higher: an earlier restore has raised it
-    /// along with the term.
+    /// The term in the snapshot. etcd 3.4 stores none, so the snapshot's revision is used instead if that is higher. It can stand
+    /// in for the term, because an earlier restore that raised the term has raised the revision too.
     /// </param>
     public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
         Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);

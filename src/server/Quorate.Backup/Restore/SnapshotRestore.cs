@@ -14,12 +14,15 @@ internal static class SnapshotRestore
     private const int HashSize = 32;
     private const int Sector = 512;
 
-    /// <summary>The highest revision after a bump. It leaves room for 2^40 writes before the revision overflows.</summary>
+    /// <summary>
+    /// The highest revision to which --bump-revision may raise a snapshot. It leaves room for 2^40 writes before the revision
+    /// overflows.
+    /// </summary>
     private const long HighestRevision = long.MaxValue - (1L << 40);
 
     private const string Truncated = "the snapshot file may be truncated or damaged";
 
-    /// <summary>Writes the files of a member into the target, and completes it.</summary>
+    /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <param name="path">The snapshot file, which may be a pipe; "-" for standard input.</param>
     /// <param name="bump">The number to add to the snapshot's revision; 0 to raise neither it nor the term.</param>
     /// <param name="skipsCheck">Whether to accept a file whose hash is missing or wrong.</param>
@@ -53,7 +56,10 @@ internal static class SnapshotRestore
             : throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
     }
 
-    /// <summary>Copies the database of a snapshot file, and compares its hash.</summary>
+    /// <summary>
+    /// Copies the database of a snapshot file to "db" in a directory, without the SHA-256 at the end of the file. It verifies
+    /// that hash unless <c>skipsCheck</c> is set.
+    /// </summary>
     private static void CopyDatabase(string path, string directory, bool skipsCheck)
     {
         using Stream source = Open(path);
@@ -70,7 +76,8 @@ internal static class SnapshotRestore
         long length = 0;
         for (int count = chunk.Length; count == chunk.Length; length += count)
         {
-            // A database consists of whole sectors, so its hash never spans two chunks.
+            // A database and a full chunk both consist of whole sectors. So the hash after the database never spans two chunks,
+            // and shows as a remainder of HashSize bytes in the last chunk.
             count = source.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
             int data = count % Sector == HashSize ? count - HashSize : count;
             hash.AppendData(chunk, 0, data);

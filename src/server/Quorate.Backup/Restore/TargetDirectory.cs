@@ -10,7 +10,10 @@ namespace Quorate.Backup.Restore;
 /// </remarks>
 internal sealed class TargetDirectory : IDisposable
 {
-    /// <summary>The root of a mounted file system has this directory, and counts as empty.</summary>
+    /// <summary>
+    /// The root of a newly made file system often has a directory of this name. A target that has nothing else counts as empty,
+    /// so that a restore can go into a mount point.
+    /// </summary>
     private const string MountedFileSystem = "lost+found";
 
     private readonly List<PathHandle> _handles = [];
@@ -36,7 +39,8 @@ internal sealed class TargetDirectory : IDisposable
     }
 
     /// <summary>
-    /// A path that leads to the target directory. Before <see cref="Create"/>, it leads to the nearest ancestor that exists.
+    /// A path that leads to the target directory. If that directory does not exist, it leads to the nearest existing ancestor
+    /// until <see cref="Create"/> is called.
     /// </summary>
     public string Location { get; private set; }
 
@@ -48,7 +52,10 @@ internal sealed class TargetDirectory : IDisposable
     /// </summary>
     public string StagingEntry => $"{Location}/{_stagingName}";
 
-    /// <summary>Deletes what an interrupted attempt has left. Returns whether the directory is missing or empty then.</summary>
+    /// <summary>
+    /// Deletes the staging directory that an interrupted restore may have left. Returns whether the target directory is then
+    /// missing or empty; false also if access to it is denied.
+    /// </summary>
     public bool TryClaim()
     {
         try
@@ -84,7 +91,9 @@ internal sealed class TargetDirectory : IDisposable
     /// <inheritdoc cref="DirectoryOwner.Receive"/>
     public void GiveToOwner() => _owner?.Receive();
 
-    /// <summary>Deletes the staging directory, and the new directories above it that are empty.</summary>
+    /// <summary>
+    /// Deletes the staging directory, and those directories above it that <c>Create</c> has made and that are empty.
+    /// </summary>
     public void CleanUp()
     {
         if (_missing.Count == 0)

@@ -17,14 +17,16 @@ internal sealed class BucketClient : IDisposable
 {
     public const string Scheme = "s3://";
 
-    /// <summary>A request may take this long, and a second more for every <see cref="SlowestUpload"/> bytes it sends.</summary>
+    /// <summary>
+    /// The time limit of a request in seconds. An upload gets one second more for every <see cref="SlowestUpload"/> bytes.
+    /// </summary>
     private const int AnswerSeconds = 30;
 
     private const int SlowestUpload = 128 << 10;
 
     /// <summary>
-    /// The number of attempts for a request as long as the service has never answered one. A failure is then more likely a wrong
-    /// setting than an outage, and should be reported soon.
+    /// The maximum number of attempts for a request as long as no request of this client has succeeded. A failure is then more
+    /// likely a wrong setting than an outage, and should be reported soon.
     /// </summary>
     private const int FirstAttempts = 3;
 
@@ -34,7 +36,10 @@ internal sealed class BucketClient : IDisposable
     private readonly S3Credentials _credentials;
     private volatile bool _hasAnswered;
 
-    /// <summary>When the credentials were first refused since the last successful request; 0 if they were not.</summary>
+    /// <summary>
+    /// The timestamp at which <c>NeedsRestart</c> first saw credentials refused that cannot be reloaded. It is 0 if that has not
+    /// happened since the last successful request.
+    /// </summary>
     private long _refusedSince;
 
     /// <param name="location">s3://BUCKET or s3://BUCKET/PREFIX.</param>
@@ -64,19 +69,23 @@ internal sealed class BucketClient : IDisposable
 
     public string Location => PathOf("").TrimEnd('/');
 
-    /// <summary>The error code of the service, if that is the cause of an exception from <see cref="Send"/>.</summary>
+    /// <summary>
+    /// Returns the S3 error code behind an exception from <see cref="Send"/>; null if the exception has another cause.
+    /// </summary>
     public static string? CodeOf(IOException error) => (error.InnerException as AmazonServiceException)?.ErrorCode;
 
-    /// <summary>The value of Content-MD5. The service checks it, and buckets with Object Lock require it.</summary>
+    /// <summary>
+    /// Returns the Content-MD5 header for an upload. The service checks it, and buckets with Object Lock require it.
+    /// </summary>
     public static string DigestOf(ReadOnlySpan<byte> content) => Convert.ToBase64String(MD5.HashData(content));
 
     public string PathOf(string name) => $"{Scheme}{Name}/{Prefix}{name}";
 
     /// <summary>Sends a request until it succeeds, is refused, or has failed for too long.</summary>
-    /// <param name="verb">What it does to the file, for the error: "read", "write".</param>
-    /// <param name="length">The bytes that it uploads.</param>
+    /// <param name="verb">What the request does to the file, such as "read" or "write", for the error message.</param>
+    /// <param name="length">The number of bytes that the request uploads, which extends its time limit.</param>
     /// <param name="retries">False for a request that only cleans up, and must not hold up the caller.</param>
-    /// <exception cref="IOException">It did not succeed.</exception>
+    /// <exception cref="IOException">The request did not succeed.</exception>
     /// <exception cref="BackupException">The credentials have stopped working, and cannot be reloaded.</exception>
     public T Send<T>(string verb, string name, Func<CancellationToken, Task<T>> request, long length = 0, bool retries = true)
     {
@@ -122,7 +131,9 @@ internal sealed class BucketClient : IDisposable
         }
     }
 
-    /// <summary>One attempt to begin a download; null if there is no such file.</summary>
+    /// <summary>
+    /// Makes one attempt to begin the download of a file at a byte offset. Returns null if there is no such file.
+    /// </summary>
     public async Task<GetObjectResponse?> GetAsync(string name, long offset, CancellationToken cancellation)
     {
         var request = new GetObjectRequest { BucketName = Name, Key = Prefix + name };
@@ -143,7 +154,8 @@ internal sealed class BucketClient : IDisposable
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "AccessDenied")
         {
-            // Ceph responds like this for a missing object if the permission to list is limited to a prefix.
+            // Ceph also denies access to a missing object if the permission to list is limited to a prefix. So list the name, and
+            // treat the file as missing only if a complete listing lacks it.
             var search = new ListObjectsV2Request { BucketName = Name, Prefix = request.Key, MaxKeys = 1000 };
             ListObjectsV2Response found = await Client.ListObjectsV2Async(search, cancellation).ConfigureAwait(false);
             if (found.IsTruncated != false || (found.S3Objects ?? []).Any(each => each.Key == request.Key))
@@ -176,7 +188,7 @@ internal sealed class BucketClient : IDisposable
         }
         catch (IOException error) when (CodeOf(error) == "NoSuchKey")
         {
-            // Unlike AWS, Google Cloud Storage reports that the object was not there.
+            // The object is already gone, which is no failure. Google Cloud Storage reports that as an error, unlike AWS.
         }
     }
 

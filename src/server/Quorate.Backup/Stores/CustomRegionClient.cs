@@ -7,8 +7,9 @@ using Amazon.S3;
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// Signs requests for a region such as "RegionOne" or "my_zone". The SDK's own setting converts the first to lower case and
-/// rejects the second, because at AWS a region is part of a host name. With a custom endpoint it is only in the signature.
+/// An S3 client that signs requests for a region such as "RegionOne" or "my_zone". The SDK's own setting converts the first to
+/// lower case and rejects the second, because at AWS a region is part of a host name. With a custom endpoint, the region appears
+/// only in the signature, so such names are valid.
 /// </summary>
 internal sealed class CustomRegionClient(AWSCredentials credentials, AmazonS3Config config, string region)
     : AmazonS3Client(credentials, config)

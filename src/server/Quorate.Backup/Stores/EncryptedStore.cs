@@ -1,16 +1,17 @@
 namespace Quorate.Backup.Stores;
 
 /// <summary>
-/// Stores the file NAME as NAME.enc, if there is a key. A backup is encrypted with one key or not at all. The key is compared
-/// with the backup before any file is read or changed, so that a wrong or missing key is never taken for damage.
+/// Stores the file NAME as NAME.enc, if there is a key; only the README stays plain. A backup is encrypted with one key or not at
+/// all. The key is checked against the stored files before any of their content is returned or changed, so that a wrong or
+/// missing key is never taken for damage.
 /// </summary>
 internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : IBackupStore
 {
     public const string Suffix = ".enc";
 
     /// <summary>
-    /// The key counts as wrong once this many files, sampled from all over the backup, were encrypted with another key and none
-    /// with this one.
+    /// The maximum number of intact file headers, sampled from all over the backup, that are compared with the key. The key
+    /// counts as wrong if they all name another key.
     /// </summary>
     private const int SampledFiles = 16;
 
@@ -56,8 +57,8 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         IDisposable claim = inner.Claim();
         try
         {
-            // The store is claimed, so no other writer can add files with another key. The check therefore stays valid even if
-            // the store is still empty.
+            // The store is claimed, so no other writer can add files with another key. The check therefore need not be repeated,
+            // even if the store is still empty, in which case CheckKey does not set _isKeyChecked itself.
             CheckKey();
             _isKeyChecked = true;
             return claim;
@@ -77,7 +78,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
 
     public void Dispose() => inner.Dispose();
 
-    /// <param name="all">A listing of all histories, if the caller has one.</param>
+    /// <param name="all">A listing of the files of all series, if the caller has one; null to list them here.</param>
     private void CheckKey(IReadOnlyList<StoredFile>? all = null)
     {
         if (_isKeyChecked)
@@ -107,8 +108,8 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
     }
 
     /// <summary>
-    /// Whether some of the files were encrypted with another key, and none with the given one. Files with a damaged header are
-    /// ignored.
+    /// Whether a sample of the files has some that were encrypted with another key, and none with the given one. Files that are
+    /// missing or have a damaged header are ignored.
     /// </summary>
     private bool IsWrong(EncryptionKey given, string[] names)
     {

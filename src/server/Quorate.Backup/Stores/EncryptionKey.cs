@@ -54,7 +54,10 @@ internal sealed class EncryptionKey
         }
     }
 
-    /// <summary>The key of one file. It depends on the name, so that no file can stand in for another.</summary>
+    /// <summary>
+    /// Derives the AES key of one file from the secret, the file's salt and its name. Because of the name, a file cannot be
+    /// decrypted under another name, so no file can stand in for another.
+    /// </summary>
     public byte[] ForFile(ReadOnlySpan<byte> salt, string name) =>
         HKDF.DeriveKey(HashAlgorithmName.SHA256, _secret, 32, salt.ToArray(), Encoding.UTF8.GetBytes($"quorate file {name}"));
 

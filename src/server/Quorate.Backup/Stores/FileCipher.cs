@@ -30,7 +30,10 @@ internal sealed class FileCipher(EncryptionKey key, ReadOnlySpan<byte> header, s
     public static byte[] NewHeader(EncryptionKey key) =>
         WithChecksum([.. FirstLine, .. key.Id, .. RandomNumberGenerator.GetBytes(SaltLength)]);
 
-    /// <summary>Returns null for a damaged header. Its checksum keeps a flipped bit from looking like another key.</summary>
+    /// <summary>
+    /// Reads the header of an encrypted file; returns null if it is damaged. The header has a checksum, so that a flipped bit in
+    /// the key's id is not mistaken for another key.
+    /// </summary>
     public static byte[]? ReadHeader(Stream file)
     {
         var header = new byte[HeaderLength];

@@ -5,7 +5,10 @@ namespace Quorate.Backup.Stores;
 /// <summary>Copies one file out of a store, decrypted and unpacked.</summary>
 internal static class FileExtraction
 {
-    /// <summary>Writes a file that only its owner may read. It appears only if all of the stored file was whole.</summary>
+    /// <summary>
+    /// Copies a stored file to a new file that only its owner may read. The output appears only if the stored file was read to
+    /// its end without an error.
+    /// </summary>
     /// <param name="name">The name in the store, with or without the suffixes of compression and encryption.</param>
     /// <returns>The bytes written.</returns>
     /// <exception cref="BackupException">The store has no such file, or the output exists.</exception>

@@ -13,7 +13,8 @@ internal static class FolderOperations
     private static readonly LocalFileSystem s_files = LocalFileSystem.Instance;
 
     /// <summary>
-    /// Creates a file, or empties the one that is there. Only its owner may read it, since it has the secrets of a cluster.
+    /// Creates a file for writing, or empties the one that is there. Except on Windows, only its owner may read a new file, since
+    /// it may hold the secrets of a cluster.
     /// </summary>
     public static FileStream Create(string path)
     {
@@ -51,14 +52,14 @@ internal static class FolderOperations
         }
         catch (IOException error) when (error.InnerException is UnauthorizedAccessException)
         {
-            // The directory cannot be opened for a sync. This user did not create such a directory, so it has existed for some
-            // time.
+            // This user may not open the directory, so it cannot be synced. That is tolerated, because it is not a directory that
+            // this user has created, but one that existed before, such as the parent of a backup's folder.
         }
     }
 
     /// <summary>
-    /// Runs a step that removes an unfinished file, and ignores a failure. The next claim of the folder removes unfinished files
-    /// that are left in it.
+    /// Runs a cleanup step, such as closing or deleting a file, and ignores I/O and permission errors. If an unfinished file of a
+    /// backup's folder stays behind, the next backup that claims the folder removes it.
     /// </summary>
     public static void TryCleanUp(Action step)
     {
@@ -68,7 +69,7 @@ internal static class FolderOperations
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            // Ignore this error, so that it does not hide the failure that made the cleanup necessary.
+            // A failed cleanup must neither fail the caller's work nor hide the error that made the cleanup necessary.
         }
     }
 }

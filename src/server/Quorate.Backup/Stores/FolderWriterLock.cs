@@ -26,7 +26,10 @@ internal sealed class FolderWriterLock : IDisposable
 
     public string UnfinishedDirectory { get; }
 
-    /// <summary>Whether a name at the top of a folder belongs to a claim. Version 0.1 also used "lock.part".</summary>
+    /// <summary>
+    /// Whether a name at the top of a folder is one that writers use for their lock or their unfinished files, and so is not part
+    /// of the backup. Version 0.1 also used "lock.part".
+    /// </summary>
     public static bool Owns(string name) =>
         name is LockFile or "lock.part" or S3WriterLock.RequestName
             || name.StartsWith(UnfinishedPrefix, StringComparison.Ordinal);
@@ -65,14 +68,18 @@ internal sealed class FolderWriterLock : IDisposable
         }
     }
 
-    /// <exception cref="IOException">The folder is not the one that was claimed. It may come back.</exception>
-    /// <exception cref="BackupException">The backup is still there, but the claim is not.</exception>
+    /// <exception cref="IOException">
+    /// The folder was unmounted, moved or emptied since it was claimed. It may come back.
+    /// </exception>
+    /// <exception cref="BackupException">
+    /// The backup is still there, but this writer's directory for unfinished files was deleted, so it has lost its claim.
+    /// </exception>
     public void Check()
     {
         if (!Directory.Exists(UnfinishedDirectory))
         {
-            // A network share may have come back since the check above. So report a lost claim only if one listing shows the
-            // backup without the directory.
+            // A network share may have come back since the check above. So report a lost claim only if one and the same listing
+            // shows a series of the backup, but not this writer's directory for unfinished files.
             string[] names = Directory.Exists(_folder) ? [.. s_files.List(_folder)] : [];
             if (!names.Contains(Path.GetFileName(UnfinishedDirectory))
                 && names.Any(name => name.StartsWith(StoredNames.HistoryPrefix, StringComparison.Ordinal)))

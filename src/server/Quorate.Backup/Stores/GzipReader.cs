@@ -3,7 +3,7 @@ using System.Security.Cryptography;
 
 namespace Quorate.Backup.Stores;
 
-/// <summary>Unpacks a stored file, and compares its <see cref="GzipTrailer"/> at the end.</summary>
+/// <summary>Decompresses a stored file, and verifies the hash in its <see cref="GzipTrailer"/> when the end is reached.</summary>
 internal sealed class GzipReader : ReadOnlyStream
 {
     private readonly string _path;

@@ -15,7 +15,9 @@ internal static class GzipTrailer
     /// </summary>
     private static ReadOnlySpan<byte> Header => [0x1f, 0x8b, 8, 4, 0, 0, 0, 0, 0, 0xff, 36, 0, (byte)'Q', (byte)'S', 32, 0];
 
-    /// <summary>An empty last block, the CRC-32 of nothing, and the length 0.</summary>
+    /// <summary>
+    /// The rest of the trailer after the hash: an empty last deflate block, the CRC-32 of no data, and the length 0.
+    /// </summary>
     private static ReadOnlySpan<byte> EmptyContent => [3, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 
     public static byte[] For(IncrementalHash hash) => [.. Header, .. hash.GetCurrentHash(), .. EmptyContent];

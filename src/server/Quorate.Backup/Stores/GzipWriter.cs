@@ -42,8 +42,8 @@ internal sealed class GzipWriter : AtomicFileWriter
         public IncrementalHash Hash { get; } = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
         /// <summary>
-        /// Whether further output is dropped. It is set before an abandoned file is disposed, because disposing the compressor
-        /// would write its last bytes.
+        /// Whether further output is dropped. <c>GzipWriter.Dispose</c> sets it first, because disposing the compressor of an
+        /// abandoned file would still write its last bytes.
         /// </summary>
         public bool Discards { get; set; }
 

@@ -14,10 +14,13 @@ internal interface IBackupStore : IDisposable
     /// <summary>The folder or URL, for messages.</summary>
     string Location { get; }
 
-    /// <summary>The store's own folder, if temporary files may be made there; null in object storage, and if encrypted.</summary>
+    /// <summary>
+    /// The store's own folder, if temporary files may be made there. It is null for object storage, and for an encrypted backup,
+    /// because temporary files are not encrypted.
+    /// </summary>
     string? ScratchFolder => null;
 
-    /// <summary>Where a file is, for messages.</summary>
+    /// <summary>Returns the full path or URL of a file, for messages.</summary>
     string PathOf(string name) => $"{Location.TrimEnd('/')}/{name}";
 
     /// <summary>All files, at any depth, whose names begin with a prefix, in ordinal order of their names.</summary>

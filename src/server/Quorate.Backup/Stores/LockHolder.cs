@@ -3,15 +3,20 @@ using Quorate.CommandLine;
 
 namespace Quorate.Backup.Stores;
 
-/// <summary>The content of the lock in object storage: one line with these fields.</summary>
-/// <param name="Run">Random for each process, since a restarted container has the same process ID again.</param>
-/// <param name="Claim">Random for each claim.</param>
+/// <summary>
+/// The writer that holds the lock of a backup in object storage. The lock object contains one line with these fields.
+/// </summary>
+/// <param name="Run">
+/// A random id of the process. The process ID is not enough, since a restarted container has the same one again.
+/// </param>
+/// <param name="Claim">A random id that is new each time the lock is claimed.</param>
 internal sealed record LockHolder(string Host, int ProcessId, Guid Run, Guid Claim, long Renewals)
 {
     private static readonly Guid s_thisRun = Guid.NewGuid();
 
     /// <summary>
-    /// Whether the lock names nobody, or a process on this host that has ended. Such a lock can be taken over without waiting.
+    /// Whether the lock names nobody, or a process on this host that has ended. A holder with this process's ID but another
+    /// <c>Run</c> has ended too, since its ID was reused. Such a lock can be taken over without waiting.
     /// </summary>
     public bool IsKnownToBeGone => Run == Guid.Empty || (Host == Environment.MachineName && Run != s_thisRun
         && (ProcessId == Environment.ProcessId || !IsRunning(ProcessId)));
