@@ -5,7 +5,8 @@ namespace Quorate.Mvcc;
 /// <summary>
 /// Spaces the steps of a job that reads or writes much of the database. While clients write, the job pauses twice as long as each
 /// step took, but for at most a second. Unless its steps are very slow, it therefore uses at most a third of the time of the disk
-/// and of a processor. While no client writes, it runs at full speed. One thread at a time may use it.
+/// and of a processor. While no client writes, it takes only the minimum pause that it passes to <c>End</c>. One thread at a time
+/// may use it.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
@@ -50,8 +51,10 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
         return DueIn <= TimeSpan.Zero;
     }
 
-    /// <summary>Ends a step and begins the pause. Returns the duration of the step.</summary>
-    /// <param name="least">The pause if no client writes.</param>
+    /// <summary>
+    /// Ends a step and begins the pause. Returns the duration of the step, without the waits that <c>BeginWait</c> has marked.
+    /// </summary>
+    /// <param name="least">The minimum length of the pause, which applies even if no client writes.</param>
     public TimeSpan End(TimeSpan least = default)
     {
         _ended = time.GetTimestamp();
@@ -70,8 +73,8 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     }
 
     /// <summary>
-    /// Counts bytes that a job on the thread pool has read, and pauses after each MiB. There are no pauses during the first 64
-    /// MiB, so that a short job ends quickly.
+    /// Counts bytes that a job on the thread pool has read, and treats each MiB as a step, after which it pauses if clients are
+    /// writing. There are no pauses during the first 64 MiB, so that a short job ends quickly.
     /// </summary>
     public async ValueTask CountAsync(long bytes, CancellationToken cancellation)
     {

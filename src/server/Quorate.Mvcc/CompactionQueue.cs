@@ -12,7 +12,9 @@ namespace Quorate.Mvcc;
 /// small steps between other changes, a <see cref="CompactionScan"/> finds their rows, the applier deletes these, and finally it
 /// removes them from the key index. Only the applier calls the methods.
 /// </summary>
-/// <param name="hashed">Called when the hash for a compaction is complete.</param>
+/// <param name="hashed">
+/// Called with the hash of the history when a compaction ends. A compaction that was resumed from the database has no hash.
+/// </param>
 internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<KeyHash> hashed)
 {
     private const int MaxHashes = 10;
@@ -27,7 +29,10 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
     private volatile CompactionScan? _scan;
 
-    /// <summary>The compaction of the key index. It is null until the scan of the rows is complete.</summary>
+    /// <summary>
+    /// The last phase of the running compaction, which cleans the key index. It is null until the scan of the rows is complete,
+    /// and if no compaction runs.
+    /// </summary>
     private IndexCompaction? _ofIndex;
     private long _compactedRows;
 
@@ -40,7 +45,9 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     /// <summary>The scan of the running compaction; null if none runs. Any thread may read it.</summary>
     public CompactionScan? Scan => _scan;
 
-    /// <summary>The revision of the last compaction whose begin is committed; -1 if there is none.</summary>
+    /// <summary>
+    /// The revision of the last requested compaction that the committed database records, finished or not; -1 if there is none.
+    /// </summary>
     public long ScheduledInDatabase => ReadRevision(MetaKeys.ScheduledCompaction);
 
     /// <summary>The revision of the last compaction whose end is committed; -1 if there is none. It is thread-safe.</summary>
@@ -92,8 +99,8 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
             return null;
         }
 
-        // Read the flag before emptying the queue. In the other order, the scan could add its last rows and complete in between,
-        // and those rows would never be deleted.
+        // Read IsComplete before emptying the queue of obsolete rows. In the other order, the scan could add its last rows and
+        // complete in between, and those rows would never be deleted.
         bool isScanned = scan.IsComplete;
         while (scan.Obsolete.TryDequeue(out (List<Revision> Rows, int Seen) step))
         {
@@ -132,7 +139,10 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
         _ofIndex = null;
     }
 
-    /// <summary>Continues a compaction that the database records as unfinished.</summary>
+    /// <summary>
+    /// Continues a compaction that the database records as unfinished. If there is none, completes all tasks that
+    /// <c>WhenRemoved</c> has returned.
+    /// </summary>
     public void Resume(StoreState state)
     {
         if (state.Compacted > FinishedInDatabase)

@@ -7,7 +7,7 @@ namespace Quorate.Mvcc;
 /// <summary>
 /// The pass over the history with which a compaction begins. It reads each row once, in the order of the revisions, to add it to
 /// the compaction's hash and to decide whether it is obsolete. Rows are deleted in the same order, so neighbouring rows leave
-/// their page in one commit. A tombstone is thus never deleted before the older rows of its key. Otherwise a crash in between
+/// their page in one commit. A tombstone is thus never deleted before the older rows of its key. If it were, a crash in between
 /// would bring the deleted key back.
 /// </summary>
 /// <remarks>
@@ -16,20 +16,20 @@ namespace Quorate.Mvcc;
 /// scan can rely on the index.
 /// </remarks>
 /// <param name="previous">
-/// The revision of the previous compaction. It is null if this one resumes after a restart: some rows may be deleted already, so
-/// no hash is computed.
+/// The revision of the previous compaction, or -1 if there was none. It is null if this one resumes after a restart or a received
+/// snapshot: some rows may be deleted already, so no hash is computed.
 /// </param>
 internal sealed class CompactionScan(StoreState state, long revision, long? previous)
 {
     /// <summary>
     /// A step normally continues to the end of its last revision. It stops within a revision once it has read this many times its
-    /// usual amount.
+    /// usual number of rows or bytes.
     /// </summary>
     private const long MaxOverrun = 8;
 
     /// <summary>
-    /// The revisions of the puts that the compaction keeps. It is null if memory is too short for that list, and each row's key
-    /// is then looked up in the index.
+    /// The revisions of the puts that the compaction keeps. It is dropped when the scan is complete, or earlier if memory is
+    /// tight. Each row's key is then looked up in the index instead.
     /// </summary>
     private KeptRevisions? _kept = state.Packer.IsTight ? null : new(state.Index, revision);
 

@@ -7,7 +7,8 @@ namespace Quorate.Mvcc;
 
 /// <summary>
 /// Computes the hash of the history up to a revision, row by row (spec 03 §4.5, 05 §9). Of the rows at or below the last
-/// compaction, only those that the compaction keeps are hashed.
+/// compaction, it normally includes only the puts that are still current at the hashed revision. The constructor explains the
+/// exception.
 /// </summary>
 internal sealed class HistoryHash
 {
@@ -23,8 +24,8 @@ internal sealed class HistoryHash
     /// <paramref name="compacted"/>.
     /// </summary>
     /// <param name="isOfCompaction">
-    /// True if the hash is computed for a compaction at the revision. Keys that were deleted in exactly that revision then count
-    /// as kept.
+    /// True if the hash is computed for a compaction at <paramref name="at"/>. Keys that were deleted in exactly that revision
+    /// then count as kept when the constructor decides whether any key is kept.
     /// </param>
     public HistoryHash(Func<KeyIndexView> root, long at, long compacted, bool isOfCompaction = false)
     {
@@ -32,8 +33,9 @@ internal sealed class HistoryHash
         _at = at;
         _compacted = compacted;
 
-        // If nothing is kept at the revision, etcd hashes everything instead: it uses an empty set of kept revisions, and treats
-        // an empty set as "no filter". A key that was deleted in the revision is not in that set, even if it was put again.
+        // etcd filters the rows up to the last compaction by the set of revisions that are kept at "at", and treats an empty set
+        // as "no filter". So if no key is kept, all puts that the last compaction has left are hashed. Except in the hash of a
+        // compaction, a key that was deleted in "at" is not in that set, even if it was put again.
         _keepsAll = compacted > 0
             && !root().Range([], null).Any(history => history.IsDeletedIn(at) ? isOfCompaction : history.TryGet(at, out _));
         _key[RevisionKey.Length] = (byte)'t';
@@ -41,13 +43,13 @@ internal sealed class HistoryHash
 
     public uint Value => _hash;
 
-    /// <summary>Adds a row to the hash. Returns false if its revision is above the last one to hash.</summary>
+    /// <summary>Like the other overload, but always asks the index whether the row is still current.</summary>
     public bool Add(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value) =>
         Add(main, sub, isTombstone, value, isNewest: null);
 
     /// <summary>
-    /// Adds a row to the hash, unless a compaction has made it obsolete. Returns false if its revision is above the last one to
-    /// hash.
+    /// Adds a row to the hash, unless it is at or below the last compaction and is a tombstone or a superseded put. Returns false
+    /// if its revision is above the last one to hash.
     /// </summary>
     /// <param name="isNewest">
     /// Whether the row is the last one of its key up to the hashed revision; null to look that up in the index.

@@ -39,7 +39,7 @@ internal sealed class HistorySizeScan
     /// <summary>The last revision that is counted.</summary>
     public long Revision { get; }
 
-    /// <summary>The revision of the last compaction when the scan was created.</summary>
+    /// <summary>The revision of the last compaction when the scan was created; -1 if there was none.</summary>
     public long Compacted { get; }
 
     /// <summary>
@@ -57,10 +57,13 @@ internal sealed class HistorySizeScan
     /// </summary>
     public bool SawCompaction { get; private set; }
 
-    /// <summary>Whether the scan has ended early, because the database was replaced.</summary>
+    /// <summary>
+    /// Whether the last step found that the database was replaced or is being replaced, for example by a received snapshot. The
+    /// sum may then be incomplete.
+    /// </summary>
     public bool SawReplacement { get; private set; }
 
-    /// <summary>The sum so far.</summary>
+    /// <summary>The total size in bytes of the revisions that were counted so far.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>Returns the size with which one revision of a key counts. A deletion has an empty value.</summary>

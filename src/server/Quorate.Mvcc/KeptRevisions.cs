@@ -37,8 +37,8 @@ internal sealed class KeptRevisions(KeyIndex index, long at)
                     _run.Add(new Place(kept.Main, kept.Sub));
                 }
 
-                // A key that was created after the compaction's revision does not count towards the step. Otherwise the walk
-                // might never end while a client creates keys quickly.
+                // For a key that was created after the compaction's revision, TryGet finds nothing and leaves kept.Main at 0. If
+                // such keys counted towards the step, the walk might never end while a client creates keys quickly.
                 count += kept.Main > 0 ? 1 : 0;
             }
         }

@@ -24,7 +24,7 @@ internal static class Http2Refusal
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
-            // The client has gone, or does not close the connection.
+            // The client has gone, or has not closed the connection in time.
         }
     }
 }

@@ -32,13 +32,16 @@ internal static class ProtocolDetector
                 return SideOf(first.AsSpan(0, length));
             }
 
-            // Peeking returns the same bytes again at once, so wait a little for more.
+            // The bytes so far are only a beginning of "PRI". Peeking again would return them at once, so wait a little for more.
             await Task.Delay(pause, cancellation).ConfigureAwait(false);
             pause = pause * 2 < s_maxPause ? pause * 2 : s_maxPause;
         }
     }
 
-    /// <summary>Returns the protocol of a connection that begins with these bytes.</summary>
+    /// <summary>
+    /// Returns the protocol of a connection that begins with these bytes; null if it is unknown. Bytes that are neither HTTP/2
+    /// nor TLS count as HTTP/1 unless they contain a whole first line without its version.
+    /// </summary>
     public static PortProtocol? SideOf(ReadOnlySpan<byte> first)
     {
         if (first.StartsWith(Http2))

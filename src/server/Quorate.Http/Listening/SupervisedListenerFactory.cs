@@ -12,15 +12,15 @@ namespace Quorate.Http.Listening;
 /// <remarks>
 /// A busy process must not be mistaken for a dead loop. A loop that is merely late waits in the queue of the thread pool, so a
 /// check counts only if that queue is empty. Also, a loop usually dies of a failed allocation, which is preceded by a full
-/// garbage collection. If there was none, many more checks must fail.
+/// garbage collection. If there was no such collection since <c>AcceptAsync</c> last returned, many more checks must fail.
 /// </remarks>
-/// <param name="limit">Null if the inner listeners limit their connections themselves.</param>
+/// <param name="limit">The limit of concurrent connections; null if the inner listeners enforce it themselves.</param>
 internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner, ConnectionLimit? limit, Supervisor supervisor,
     TimeProvider time) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     /// <summary>
-    /// The number of checks without a new call of <c>AcceptAsync</c> after which the loop counts as dead. A working loop makes
-    /// that call within microseconds.
+    /// The number of checks without a new call of <c>AcceptAsync</c> after which Kestrel's accept loop counts as dead, if a full
+    /// garbage collection has happened since the last call returned. A working loop makes the next call within microseconds.
     /// </summary>
     public const int MissedChecks = 3;
 
@@ -47,8 +47,8 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
         private readonly ITimer _timer;
 
         /// <summary>
-        /// The number of checks since <c>AcceptAsync</c> last returned. It is far below zero while a call of that method is
-        /// waiting.
+        /// The number of checks that found the thread pool's queue empty since <c>AcceptAsync</c> last returned. It is far below
+        /// zero before the first call of that method and during each call, so that the loop cannot count as dead then.
         /// </summary>
         private long _missed = long.MinValue;
 
@@ -132,7 +132,8 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
                 }
                 catch (OutOfMemoryException)
                 {
-                    // This is also how .NET reports that epoll cannot watch another socket.
+                    // Memory is short, or epoll cannot watch another socket, which .NET reports with the same exception. Either
+                    // may pass, so try again after a pause.
                     await Task.Delay(ConnectionLimit.Pause, cancellation).ConfigureAwait(false);
                 }
             }

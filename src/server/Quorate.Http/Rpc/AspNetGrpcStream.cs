@@ -64,7 +64,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         Task receiving = stream.ReceiveAsync(method);
         await stream._ended.Task.ConfigureAwait(false);
 
-        // End the pending read of the body, because the request has ended.
+        // End the pending read of the body, because the call has ended and needs no more requests.
         http.Request.BodyReader.CancelPendingRead();
         await receiving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         stream.DropPart();
@@ -197,7 +197,8 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
-            // If the request was incomplete, its method was never called and cannot end the call.
+            // A unary method starts only once its request is complete, so it may never start, and would then not end the call. A
+            // streaming method is already running, and ends the call itself.
             if (!method.IsStream)
             {
                 _ended.TrySetResult();

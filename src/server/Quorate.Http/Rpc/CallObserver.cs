@@ -18,7 +18,7 @@ internal abstract class CallObserver
     /// <summary>Starts the trace span of a call; null if the call is not traced.</summary>
     public virtual Activity? Trace(GrpcCall call) => null;
 
-    /// <param name="size">The size of a request message in bytes, without its prefix.</param>
+    /// <param name="size">The size of a request message in bytes, after decompression and without its prefix.</param>
     public virtual void Received(GrpcCall call, int size)
     {
     }
@@ -30,7 +30,7 @@ internal abstract class CallObserver
     {
     }
 
-    /// <param name="size">The size of a response message in bytes, without its prefix.</param>
+    /// <param name="size">The size of a response message in bytes, before compression and without its prefix.</param>
     public virtual void Sent(GrpcCall call, long size)
     {
     }

@@ -120,7 +120,7 @@ internal sealed class CompressedBody : IBody, IDisposable
 
         bool isKept = TryKeep(output);
 
-        // An empty message has produced no bytes, and stays uncompressed.
+        // GZipStream writes nothing for an empty message, which is not valid gzip. So mark such a message as uncompressed.
         MessagePrefix.Write(_prefix, _bytes.Length, isCompressed: _bytes.Length > 0);
         return isKept;
     }

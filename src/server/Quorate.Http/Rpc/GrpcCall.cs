@@ -36,22 +36,25 @@ internal sealed class GrpcCall : ClientCall
     public IDisposable? ResponseMemory { get; set; }
 
     /// <summary>
-    /// An already encoded response, or the rest of one. If it is set, it is sent in place of the message that the unary handler
-    /// returns.
+    /// The encoded bytes to send in place of the message that the unary handler returns; null to send that message. The gRPC
+    /// proxy sets it to relay a member's response.
     /// </summary>
     public IBody? EncodedResponse { get; set; }
 
     /// <summary>The trace span of the call; null if it is not traced.</summary>
     public Activity? Span { get; private set; }
 
-    /// <summary>Whether the client uses gzip.</summary>
+    /// <summary>Whether the request's headers declare gzip. Requests may then be compressed, and so may responses.</summary>
     public bool IsCompressed => _head.IsCompressed;
 
     public HttpContext Http => _http ??= Stream.CreateContext();
 
     public override string? MetadataOf(string name) => Stream.Head.Find(name);
 
-    /// <summary>Starts the metrics and the trace span of the call. An error status refuses the call.</summary>
+    /// <summary>
+    /// Starts the metrics and the trace span of the call. Returns an error if the observer refuses the call or its timeout is
+    /// zero or less. The caller must then end the call with that error.
+    /// </summary>
     public Status Begin()
     {
         Status status = _observer.Started(this);
@@ -66,16 +69,22 @@ internal sealed class GrpcCall : ClientCall
             : Status.DefaultSuccess;
     }
 
-    /// <summary>Sends a small successful response if the buffers have room for it now. Otherwise returns false.</summary>
+    /// <summary>
+    /// Sends a small successful response without waiting. Returns false, and sends nothing, if the buffers have no room for it
+    /// now or the call uses gzip. The caller then uses <c>RespondAsync</c>, which can wait and compress.
+    /// </summary>
     public bool TryRespond(ReadOnlySpan<byte> frame) => !_head.IsCompressed && Stream.TryRespond(frame);
 
     /// <summary>
     /// Sends a successful response at the client's pace. A large <see cref="ArrayBody"/> is charged to the memory budget until it
-    /// is sent.
+    /// is sent, unless the stream is resumable, in which case its handler counts that memory.
     /// </summary>
     public Task RespondAsync(IBody frame) => SendAsync(frame, isLast: true, CancellationToken);
 
-    /// <summary>Sends a message of a stream if the buffers have room for it now. Otherwise returns false.</summary>
+    /// <summary>
+    /// Sends a message of a stream without waiting. Returns false, and sends nothing, if the stream cannot take it now or the
+    /// call uses gzip. The caller then uses <c>SendAsync</c>, which can wait and compress.
+    /// </summary>
     public bool TrySend(ReadOnlySpan<byte> frame, bool hasMore) => !_head.IsCompressed && Stream.TrySend(frame, hasMore);
 
     /// <summary>Sends a message of a stream at the client's pace.</summary>
@@ -93,7 +102,8 @@ internal sealed class GrpcCall : ClientCall
     }
 
     /// <summary>
-    /// Ends the call. For an error, sends its status as trailers, or as the whole response if nothing was sent yet.
+    /// Reports the end of the call to the observer, and releases its memory. For an error, it also sends the status: as trailers,
+    /// or as the whole response if nothing was sent yet. For a success, the caller must have ended the response.
     /// </summary>
     /// <param name="trailers">Further fields for an error.</param>
     public void End(Status status, Metadata? trailers = null)

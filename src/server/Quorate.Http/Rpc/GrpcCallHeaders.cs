@@ -2,7 +2,9 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Rpc;
 
-/// <summary>The gRPC-specific headers of a call. Calls with the same headers share one object.</summary>
+/// <summary>
+/// The gRPC-specific headers of a call. They are cached in the <c>RequestHead</c>, so calls that share one parse them only once.
+/// </summary>
 internal sealed class GrpcCallHeaders
 {
     public const string ContentType = "application/grpc";
@@ -23,10 +25,15 @@ internal sealed class GrpcCallHeaders
     /// <summary>Whether the client uses gzip, so that the responses are compressed as well.</summary>
     public bool IsCompressed { get; }
 
-    /// <summary>The timeout that the client has set; null if there is none.</summary>
+    /// <summary>
+    /// The timeout that the client has set; null if there is none, or if it is malformed or longer than about 24 days.
+    /// </summary>
     public TimeSpan? Timeout { get; }
 
-    /// <summary>The headers of a successful response, if they differ from the usual ones; otherwise null.</summary>
+    /// <summary>
+    /// The headers of a successful response, or null if the request has the plain content type <c>application/grpc</c> and no
+    /// compression. The response then has only that content type.
+    /// </summary>
     public IReadOnlyList<KeyValuePair<string, string>>? ResponseFields { get; }
 
     public static GrpcCallHeaders Of(RequestHead head) => (GrpcCallHeaders)(head.Details ??= new GrpcCallHeaders(head));

@@ -8,7 +8,7 @@ namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// Finds the method of a gRPC call by its path, and refuses invalid calls. It uses a table of exact paths, because ASP.NET's
-/// routing would take longer than the rest of the way to the method.
+/// routing would take longer than all other work before the method starts.
 /// </summary>
 internal sealed class GrpcDispatcher(IReadOnlyDictionary<string, ObservedGrpcMethod> methods)
 {

@@ -8,8 +8,8 @@ internal static class GrpcTimeout
     private const int MaxDigits = 8;
 
     /// <summary>
-    /// Parses a timeout. Returns false if it is malformed. Very long timeouts become <see cref="TimeSpan.MaxValue"/>, which means
-    /// no timeout.
+    /// Parses a timeout. Returns false if it is malformed. Timeouts of <c>int.MaxValue</c> milliseconds (about 24 days) or more
+    /// become <see cref="TimeSpan.MaxValue"/>, which means no timeout.
     /// </summary>
     public static bool TryParse(string text, out TimeSpan timeout)
     {
@@ -36,8 +36,8 @@ internal static class GrpcTimeout
     }
 
     /// <summary>
-    /// Returns etcd's error message for a malformed timeout of a gRPC call; null if the timeout is valid. Calls of the JSON
-    /// gateway may have more digits.
+    /// Returns etcd's error message for a malformed timeout of a gRPC call; null if the timeout is valid. It is stricter than
+    /// <c>TryParse</c>, which also accepts more than eight digits, as calls of the JSON gateway may have.
     /// </summary>
     public static string? GetValidationError(string text)
     {

@@ -11,8 +11,9 @@ namespace Quorate.Http.Rpc;
 internal static class LeaseTtlCorrection
 {
     /// <summary>
-    /// Returns the function with which a <see cref="RequestPipeline"/> corrects a response. It subtracts the seconds that the
-    /// response has waited, and renews the lease again if no time would be left.
+    /// Returns the function with which a <see cref="RequestPipeline"/> corrects a response. That function subtracts the seconds
+    /// that the response has waited from its time to live, or renews the lease again if no time would be left. A response that
+    /// reports no time to live stays as it is.
     /// </summary>
     public static Func<LeaseKeepAliveResponse, long, Task<LeaseKeepAliveResponse>> Updater(
         Func<long, Task<LeaseKeepAliveResponse>> renew) => (response, seconds) => response.TTL switch

@@ -28,8 +28,8 @@ internal abstract class ObservedGrpcMethod(string path, CallObserver observer) :
     public sealed override void RefuseForMemory(GrpcStreamBase stream) => Refuse(stream, MemoryBudgetError.Status);
 
     /// <summary>
-    /// Refuses a call whose handler has not started. The observer still sees it begin and end, and its own refusal takes
-    /// precedence over the given error.
+    /// Refuses a call whose handler has not started. The observer still sees it begin and end, and if the observer refuses it or
+    /// its timeout has passed, the client gets that error instead of the given one.
     /// </summary>
     protected virtual void Refuse(GrpcStreamBase stream, Status error)
     {

@@ -23,7 +23,10 @@ internal static class RequestDecompression
     public static long StatedSize(ReadOnlySpan<byte> message) =>
         message.Length < sizeof(uint) ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(message[^sizeof(uint)..]);
 
-    /// <summary>Decompresses a small message. Returns its size; -1 if it is not smaller than the space.</summary>
+    /// <summary>
+    /// Decompresses a small message into <paramref name="space"/>, and returns its size in bytes. Returns -1 if it fills the
+    /// whole space, because more bytes may then follow.
+    /// </summary>
     /// <exception cref="RpcException">The message is malformed.</exception>
     public static int TryDecompress(ReadOnlySpan<byte> message, Span<byte> space)
     {
@@ -32,7 +35,10 @@ internal static class RequestDecompression
         return length < space.Length ? length : -1;
     }
 
-    /// <summary>Decompresses a message in turns, into <see cref="PooledBytes"/>.</summary>
+    /// <summary>
+    /// Decompresses a message into an array of <see cref="PooledBytes"/>, and waits for a turn of the fair scheduler after each
+    /// step.
+    /// </summary>
     /// <exception cref="RpcException">
     /// The message is malformed, or exceeds the limit in bytes after decompression, or memory is short.
     /// </exception>

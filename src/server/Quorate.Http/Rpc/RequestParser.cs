@@ -9,8 +9,9 @@ using Quorate.Protocol.Wire;
 namespace Quorate.Http.Rpc;
 
 /// <summary>
-/// Decompresses and parses the requests of a method: small ones at once, large ones in the caller's turns. Its methods throw an
-/// <see cref="RpcException"/> if a message is incomplete, malformed or too large, or if memory is short.
+/// Decompresses and parses the requests of a method: small ones at once, large ones when the fair scheduler gives their client a
+/// turn. Its methods throw an <see cref="RpcException"/> if a message is incomplete, malformed or too large, or if memory is
+/// short.
 /// </summary>
 /// <param name="errorPrefix">The beginning of gRPC's error text for a malformed message.</param>
 internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver observer, string errorPrefix)
@@ -40,7 +41,8 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     }
 
     /// <summary>
-    /// Parses a message with its prefix. Returns null if it is large, so that it needs <see cref="ParseAsync"/>.
+    /// Parses a message with its prefix. Returns null if it has too many bytes, or too many comparisons and operations, to be
+    /// parsed at once. The caller must then use <see cref="ParseAsync"/>.
     /// </summary>
     public T? TryParse(ReadOnlySpan<byte> frame, GrpcCall call, out int size)
     {

@@ -8,7 +8,8 @@ namespace Quorate.Http.Rpc;
 /// cluster together. It is thread-safe.
 /// </summary>
 /// <param name="window">
-/// The total number of requests that may be in progress. The streams that read ahead share it equally.
+/// The total number of requests that may be in progress. The streams that read ahead share it equally, but a share is never below
+/// <c>MinShare</c>, so many streams together can exceed it.
 /// </param>
 internal sealed class RequestPipeline(int window = RequestPipeline.DefaultWindow)
 {
@@ -21,7 +22,10 @@ internal sealed class RequestPipeline(int window = RequestPipeline.DefaultWindow
     /// <summary>The approximate memory of a request in progress, in bytes.</summary>
     private const int RequestSize = 1024;
 
-    /// <summary>A stream can always have this many requests in progress, so a shortage of memory only slows it down.</summary>
+    /// <summary>
+    /// A stream can have this many requests in progress without charging them to the memory budget, so a shortage of memory only
+    /// slows it down.
+    /// </summary>
     private const int FreeRequests = 2;
 
     private const int MinShare = 16;
@@ -101,8 +105,8 @@ internal sealed class RequestPipeline(int window = RequestPipeline.DefaultWindow
                 await progress.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 if (ahead > 0)
                 {
-                    // Requests tend to arrive and finish in groups. Yield, so that the rest of the group can finish too, and all
-                    // their responses go out in one write.
+                    // This stream has read ahead, and its requests tend to arrive and finish in groups. Yield, so that the rest
+                    // of the group can finish too, and all their responses go out in one write.
                     await Task.Yield();
                 }
             }

@@ -6,7 +6,7 @@ namespace Quorate.Http.Rpc;
 
 /// <summary>
 /// Received requests of a stream that the handler has not read yet. They count as memory of the call, and are parsed when they
-/// are read. Reading a request reopens the client's window.
+/// are read. Reading a request reopens the client's flow-control window.
 /// </summary>
 internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : IAsyncStreamReader<T>
     where T : class
@@ -14,13 +14,19 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
     /// <summary>The memory of a queued request in bytes, apart from its content.</summary>
     private const int Overhead = 64;
 
-    /// <summary>One frame can contain thousands of requests. After this many, the handler lets others have the thread.</summary>
+    /// <summary>
+    /// One HTTP/2 frame can contain thousands of requests. The handler yields its thread once in this many reads, so that it does
+    /// not hold up other calls.
+    /// </summary>
     private const int RequestsInARow = 128;
 
     private readonly Lock _gate = new();
     private readonly Queue<(ArraySegment<byte> Frame, int Unread)> _requests = new(1);
 
-    /// <summary>Wakes the reader, on the thread that completes it; null if the reader does not wait.</summary>
+    /// <summary>
+    /// The signal on which the handler waits while the queue is empty; null if no read has waited since the last change.
+    /// <c>Add</c> and <c>End</c> complete it, and the handler continues on their thread.
+    /// </summary>
     private TaskCompletionSource? _changed;
     private Exception? _error;
     private bool _hasEnded;
@@ -55,7 +61,10 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
         changed?.SetResult();
     }
 
-    /// <summary>Ends the queue. If an error is given, the read after the last request throws it.</summary>
+    /// <summary>
+    /// Ends the queue, so that later requests are dropped. If the first call gives an error, the read after the last queued
+    /// request throws it.
+    /// </summary>
     public void End(Exception? error)
     {
         TaskCompletionSource? changed;
@@ -69,8 +78,8 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
     }
 
     /// <remarks>
-    /// This is not an async method, because that could report an error at the end of the stream only by throwing it. A throw
-    /// costs more than everything else that ending a stream takes.
+    /// This is not an async method, because an async method could report an error at the end of the stream only by throwing it. A
+    /// throw costs more than everything else that ending a stream takes.
     /// </remarks>
     public Task<bool> MoveNext(CancellationToken cancellationToken)
     {
@@ -110,7 +119,8 @@ internal sealed class RequestQueue<T>(GrpcCall call, RequestParser<T> parser) : 
         call.Stream.Refill(unread);
         if (parser.TryParse(frame, call, out int size) is not { } request)
         {
-            // Parse in a new job, because the call's own job may be in use for a response.
+            // The request is too large to parse at once, and needs turns of the fair scheduler. Wait for them with a new job,
+            // because the call's own job may be in use for a response.
             (request, size) = await parser.ParseAsync(frame, call, call.Account.StartJob()).ConfigureAwait(false);
         }
 

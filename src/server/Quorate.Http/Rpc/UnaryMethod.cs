@@ -6,8 +6,9 @@ using Quorate.Http.Http2;
 namespace Quorate.Http.Rpc;
 
 /// <summary>
-/// A method with one request and one response. Its handler starts on the thread that reads the connection, so a cheap call never
-/// waits in a queue. A handler with much work must do it in turns of the fair scheduler.
+/// A method with one request and one response. If the request is small and need not wait for memory, its handler starts on the
+/// thread that reads the connection, so a cheap call never waits in a queue. A handler with much work must do it in turns of the
+/// fair scheduler.
 /// </summary>
 internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TRequest> reader, CallObserver observer)
     : ObservedGrpcMethod(path, observer)
@@ -39,7 +40,8 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
     protected abstract Task RunAsync(TRequest request, GrpcCall call);
 
     /// <summary>
-    /// Starts or refuses a call. Returns it if its request has to wait for admission or for a turn; otherwise null.
+    /// Starts or refuses a call, and returns null. If the request must first wait for memory, or is so large that parsing it
+    /// needs a turn of the fair scheduler, returns the call instead, which <c>StartLargeAsync</c> must then continue.
     /// </summary>
     private GrpcCall? StartIfSmall(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {
@@ -107,7 +109,7 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         }
     }
 
-    // This method is separate because a lambda makes the compiler allocate an object at the start of its method. Most calls do
-    // not get here, so they avoid that.
+    // This method is separate because a lambda makes the compiler allocate an object at the start of its method. In BeginParsed,
+    // every call would pay for that object, although most are not traced.
     private void BeginTraced(TRequest request, GrpcCall call) => Within(call, () => Observe(call, RunAsync(request, call)));
 }

@@ -9,7 +9,7 @@ internal static class UnaryResponseSender
     /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
     private const int SmallSize = 2048;
 
-    /// <summary>A response above this size in bytes is encoded only when the fair scheduler gives its caller a turn.</summary>
+    /// <summary>A response above this size in bytes is encoded only when the fair scheduler gives its client a turn.</summary>
     private const int LargeSize = 64 * 1024;
 
     public static Task SendAsync(GrpcCall call, IMessage message, CallObserver observer)
@@ -25,8 +25,9 @@ internal static class UnaryResponseSender
     }
 
     /// <summary>
-    /// Encodes a large message in a turn of the caller, and returns the task that sends it without awaiting it. So nothing refers
-    /// to the message object any more, and it can be collected while its bytes wait for the client.
+    /// Encodes a large message when the fair scheduler gives its client a turn, and returns the task that sends it without
+    /// awaiting it. So nothing refers to the message object any more, and it can be collected while its bytes wait for the
+    /// client.
     /// </summary>
     private static async Task<Task> EncodeInTurnAsync(GrpcCall call, IMessage message, int size)
     {

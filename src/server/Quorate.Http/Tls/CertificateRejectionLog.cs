@@ -5,8 +5,8 @@ using Quorate.Server.Logging;
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// Logs the reason when this member and a peer that it connects to refuse each other's certificates: at once, and then every 30
-/// seconds as long as it continues.
+/// Logs the reason when this member refuses the certificate of a peer that it connects to, or the peer refuses this member's.
+/// While the reason for a host stays the same, it is logged at most once in 30 seconds.
 /// </summary>
 internal sealed class CertificateRejectionLog(EtcdLog log)
 {

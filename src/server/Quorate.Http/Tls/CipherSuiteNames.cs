@@ -60,14 +60,20 @@ internal static class CipherSuiteNames
             ? suite
             : throw new IOException($"unexpected TLS cipher suite \"{name}\""))];
 
-    /// <summary>Returns an error message if HTTP/2 cannot work with only these suites; otherwise null.</summary>
+    /// <summary>
+    /// Returns an error message if HTTP/2 cannot work with only these suites; otherwise null. An empty list is valid, because it
+    /// stands for the platform's default.
+    /// </summary>
     public static string? GetHttp2ValidationError(IReadOnlyList<TlsCipherSuite> suites) =>
         suites.Count == 0 || suites.Intersect(s_requiredByHttp2).Any()
             ? null
             : "http2: TLSConfig.CipherSuites is missing an HTTP/2-required AES_128_GCM_SHA256 cipher (need at least one of "
                 + "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 or TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256)";
 
-    /// <summary>Converts the suites to a .NET policy; null for the platform's default.</summary>
+    /// <summary>
+    /// Converts the suites to a .NET policy that also allows those of TLS 1.3. For an empty list it returns null, which stands
+    /// for the platform's default.
+    /// </summary>
     public static CipherSuitesPolicy? ToPolicy(IReadOnlyList<TlsCipherSuite> suites)
     {
         if (suites.Count == 0)

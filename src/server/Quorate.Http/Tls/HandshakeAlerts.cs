@@ -24,7 +24,10 @@ internal static unsafe class HandshakeAlerts
     /// <summary>
     /// Installs <see cref="TlsHandshakeState.Verify"/>, and turns off the resumption of sessions, which would bypass it.
     /// </summary>
-    /// <returns>False if it is too early: OpenSSL's connection exists only once the client's hello has been read.</returns>
+    /// <returns>
+    /// False if the caller must try again, because OpenSSL's connection exists only once the client's hello has been read. True
+    /// if the callback is installed, or can never be installed on this platform.
+    /// </returns>
     public static bool TryInstall(SslStream? stream)
     {
         if (!OpenSslConnection.IsAvailable)
@@ -65,7 +68,8 @@ internal static unsafe class HandshakeAlerts
     [UnmanagedCallersOnly]
     private static int Verify(nint store, nint argument)
     {
-        // The current attempt is null if a client renegotiates on an established connection. That is refused, as it is by Go.
+        // There is no current handshake state if a client renegotiates on an established connection. Its certificate is then
+        // refused below, because Go refuses renegotiation too.
         TlsHandshakeState? attempt = TlsHandshakeState.Current.Value;
         List<X509Certificate2> sent = [];
         try

@@ -17,7 +17,10 @@ internal static unsafe class OpenSslConnection
 
     public static bool IsAvailable => s_field is not null;
 
-    /// <summary>Returns null if it is not available, or the client's hello has not been read yet.</summary>
+    /// <summary>
+    /// Returns the handle of a stream's OpenSSL connection. Returns null if this platform or version of .NET offers no access to
+    /// it, if the client's hello has not been read yet, or if the handle is closed.
+    /// </summary>
     public static SafeHandle? Of(SslStream? stream) => stream is not null
         && s_field?.GetValue(stream) is SafeHandle { IsClosed: false, IsInvalid: false } handle ? handle : null;
 

@@ -5,7 +5,10 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
-/// <summary>The rule that a peer's certificate must be valid for the address from which it connects (spec 06 §10.3).</summary>
+/// <summary>
+/// The rule that a peer's certificate must be valid for the address from which it connects (spec 06 §10.3). A certificate that
+/// lists neither addresses nor DNS names passes.
+/// </summary>
 internal sealed class PeerAddressCheck
 {
     /// <summary>Returns the names of an address in the hosts file. If there are any, DNS is not asked for more.</summary>
@@ -14,7 +17,9 @@ internal sealed class PeerAddressCheck
     /// <summary>Returns the PTR records of an address.</summary>
     public Func<IPAddress, CancellationToken, Task<IReadOnlyList<string>>> QueryNames { get; init; } = ReverseLookup.QueryAsync;
 
-    /// <summary>Asks the system's resolver for a name. It has further sources, such as mDNS.</summary>
+    /// <summary>
+    /// Asks the system's resolver for the name of an address. The resolver has sources besides DNS, such as mDNS.
+    /// </summary>
     public Func<string, CancellationToken, Task<IPHostEntry>> ResolveAddress { get; init; } = HostLookup.FindNameAsync;
 
     public Func<string, CancellationToken, Task<IPAddress[]>> ResolveName { get; init; } = HostLookup.FindAsync;

@@ -12,7 +12,7 @@ internal static class SelfSignedCertificate
     private const int DaysOfYear = 365;
     private const int SerialBytes = 16;
 
-    /// <summary>Generates cert.pem and key.pem in a directory if they do not exist.</summary>
+    /// <summary>Generates cert.pem and key.pem in a directory, unless both exist already. Returns their paths.</summary>
     /// <param name="hosts">The IP addresses and DNS names for which the certificate is valid.</param>
     /// <param name="years">The validity in years of 365 days.</param>
     public static (string CertFile, string KeyFile) Ensure(string directory, IEnumerable<string> hosts, long years, EtcdLog log)
@@ -36,7 +36,8 @@ internal static class SelfSignedCertificate
         CreatePrivateDirectory(Path.GetFullPath(directory));
         DateTimeOffset begin = DateTimeOffset.UtcNow, end = begin.AddDays(years * DaysOfYear);
 
-        // etcd uses P-521, which Windows disables by default. That concerns clients on Windows too, wherever the member runs.
+        // Use the curve P-256. etcd uses P-521, but Windows disables that by default, so clients on Windows could not connect,
+        // wherever the member runs.
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         using X509Certificate2 certificate = Make(key, hosts, begin, end);
         log.Warn("automatically generate certificates", ("certificate-validity-bound-not-after", end));

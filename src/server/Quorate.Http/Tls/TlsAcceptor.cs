@@ -17,7 +17,10 @@ namespace Quorate.Http.Tls;
 /// <summary>
 /// Performs the TLS handshake of incoming connections, refuses unauthorised ones, and logs the reason (spec 06 §10.2).
 /// </summary>
-/// <param name="side">"client" or "peer", for the log.</param>
+/// <param name="side">
+/// "client" or "peer", for the log. With "peer", repeated warnings are limited, a refused caller gets a note that says so, and
+/// connections of members that hold the cluster secret are never aborted.
+/// </param>
 /// <param name="checksAddress">Whether a certificate must be valid for the address from which its owner connects (§10.3).</param>
 internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
 {
@@ -56,7 +59,10 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         endpoint.Use(next => connection => AdmitAsync(connection, next));
     }
 
-    /// <summary>Runs the handshake and logs the reason if the connection was refused.</summary>
+    /// <summary>
+    /// Runs the rest of the connection's pipeline, which performs the handshake and then serves the connection. If the connection
+    /// was not admitted, logs the reason.
+    /// </summary>
     private async Task RunHandshakeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
@@ -94,8 +100,9 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
             await transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
         }
 
-        // Read and discard input for a moment before closing. A TLS 1.3 client is already sending its request, and if that
-        // arrived at a closed socket, the client would report a TCP reset instead of the alert.
+        // If the handshake failed over a refused or missing client certificate, read and discard input for a moment before
+        // closing. A TLS 1.3 client is already sending its request, and if that arrived at a closed socket, the client would
+        // report a TCP reset instead of the alert.
         if (attempt.Failure is { } failure && (attempt.IsChecked || OpenSslReason.Of(failure) == OpenSslReason.NoPeerCertificate))
         {
             using var limit = new CancellationTokenSource(s_lingerTime);
@@ -148,8 +155,8 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
             return attempt.Refusal is null;
         }
 
-        // This method is called twice for the same certificate, first by OpenSSL during the handshake and then by .NET. Skip the
-        // second verification.
+        // Where HandshakeAlerts is installed, this method is called twice for the same certificate, first by OpenSSL during the
+        // handshake and then by .NET. Skip the second verification.
         if (attempt.Accepted is { } accepted && certificate.RawDataMemory.Span.SequenceEqual(accepted))
         {
             return true;
@@ -175,7 +182,10 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         return attempt.Refusal is null;
     }
 
-    /// <summary>Checks the address of a peer. This happens after the handshake, because it may need DNS queries.</summary>
+    /// <summary>
+    /// Serves a connection after its handshake, unless a required certificate is missing or is not valid for the caller's
+    /// address. The address is checked only now, because that may need DNS queries.
+    /// </summary>
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         var attempt = (TlsHandshakeState)connection.Items[typeof(TlsHandshakeState)]!;
@@ -200,7 +210,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
     /// <summary>
     /// Serves a connection until the CA of its certificate is retired. The connection is then asked to close gracefully, so that
-    /// a caller with new credentials reconnects without a failed call. If it is still open after that period, it is aborted.
+    /// a caller with new credentials reconnects without a failed call. If it is still open ten seconds later, it is aborted.
     /// Connections between members that hold the cluster secret are not aborted, because the proposals in flight would be lost.
     /// </summary>
     private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next,
@@ -240,7 +250,8 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
         fields.Add(("error", attempt.Reason));
 
-        // Port scanners and health checks open and close connections without a handshake. Log them at debug level only.
+        // Port scanners and health checks open and close connections without a handshake, and some listeners refuse HTTP/2 on
+        // purpose. Log both cases at debug level only.
         bool isExpected = attempt.WasAbandoned
             || (RefusesHttp2 && OpenSslReason.Of(attempt.Failure) == OpenSslReason.NoApplicationProtocol);
         bool isQuiet = isExpected || (side == "peer" && _repeated.IsRepeated(attempt));

@@ -16,8 +16,8 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
     private const int MaxRemembered = 1024;
 
     /// <summary>
-    /// How long a caller with an expiring certificate is remembered after it has disconnected. It is more than a day, so that a
-    /// daily job stays listed between its runs.
+    /// The longest time for which a caller with an expiring certificate is remembered after it has disconnected. It is more than
+    /// a day, so that a daily job stays listed between its runs.
     /// </summary>
     private static readonly TimeSpan s_expiryMemory = TimeSpan.FromHours(25);
 
@@ -28,7 +28,7 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
 
     /// <summary>Registers a connection until the result is disposed.</summary>
     /// <param name="chain">The encoded certificates that were accepted.</param>
-    /// <param name="close">Called once if they are no longer trusted.</param>
+    /// <param name="close">Closes the connection. It is called once if those certificates are no longer trusted.</param>
     public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close)
     {
         var entry = new Entry(this, caller, chain, close);
@@ -47,12 +47,16 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
 
     /// <summary>
     /// Registers a connection that this member has opened to a peer that does not hold the cluster secret. If such connections
-    /// were not closed too, they would keep that peer in the cluster after its CA was retired.
+    /// were not closed too, they would keep that peer in the cluster after its CA was retired. For a peer that holds the secret,
+    /// it registers nothing and returns null.
     /// </summary>
     public IDisposable? AddDialed(IReadOnlyList<X509Certificate2> sent, Stream connection) => Identity.IsOfHolder(sent[0]) ? null
         : Add(Caller.Of(sent[0], null) with { IsDialed = true }, [.. sent.Select(each => each.RawData)], connection.Dispose);
 
-    /// <summary>Returns the open and the recent callers whose certificates an operator has to renew.</summary>
+    /// <summary>
+    /// Returns the connected and the recently disconnected callers whose certificates an operator has to renew. That excludes
+    /// holders of the cluster secret, which issue their own, and connections that this member has opened.
+    /// </summary>
     public IReadOnlyList<Caller> List()
     {
         lock (_lock)
@@ -68,8 +72,8 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
     }
 
     /// <summary>
-    /// Remembers a refused caller, so that it can be listed as expired. This is done only if its certificate was valid until it
-    /// expired, because an untrusted certificate can claim any name.
+    /// Remembers a refused caller, so that it can be listed as expired. This is done only if its certificate has expired and
+    /// would have been accepted at its last valid moment, because an untrusted certificate can claim any name.
     /// </summary>
     public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, TrustAnchors anchors)
     {
@@ -83,7 +87,10 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
         }
     }
 
-    /// <summary>Returns the callers of the last day whose certificates expire soon or have expired.</summary>
+    /// <summary>
+    /// Returns the callers whose certificates expire soon or have expired: those that are connected, and those that were
+    /// connected or refused recently, at most 25 hours ago. It leaves out the same kinds of callers as <c>List</c>.
+    /// </summary>
     public IReadOnlyList<Caller> ListExpiring()
     {
         lock (_lock)
@@ -95,8 +102,9 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
                 : [.. byIsExpiring[false].Where(each => each.IsListed).Select(each => (each.Owner, each.Address))];
             foreach ((string key, (Caller caller, long timestamp)) in _expiring)
             {
-                // A short-lived certificate is remembered only as long as its own warning period, or the usual time if that is
-                // longer. One that is valid for an hour is not worth a day of warnings.
+                // A caller with a short-lived certificate is remembered only as long as that certificate's warning period lasts,
+                // or as long as any disconnected caller ("memory") if that is longer. A certificate that is valid for an hour is
+                // not worth a day of warnings.
                 TimeSpan age = time.GetElapsedTime(timestamp);
                 if (age > s_expiryMemory || (age > memory && age > caller.Expiry.End - caller.Expiry.Warning)
                     || renewed.Contains((caller.Owner, caller.Address)))
@@ -113,7 +121,7 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
     /// Closes the connections whose certificates these CAs would not have accepted. Each certificate is checked as of the time of
     /// its handshake, so a connection is not closed merely because its certificate has expired since.
     /// </summary>
-    /// <returns>Their callers.</returns>
+    /// <returns>The callers of the closed connections.</returns>
     public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
     {
         Entry[] entries;
@@ -156,7 +164,9 @@ internal sealed class TlsCallerRegistry(TimeSpan memory, TimeProvider time)
     }
 
     /// <param name="Issuer">The subject of the CA.</param>
-    /// <param name="Accepted">A time at which the certificate was valid, in UTC.</param>
+    /// <param name="Accepted">
+    /// The time of the handshake, in UTC. When the trusted CAs change, the certificate is verified again as of this time.
+    /// </param>
     public sealed record Caller(string Owner, IPAddress? Address, string Issuer, CertificateExpiry Expiry, bool HoldsSecret,
         DateTime Accepted)
     {

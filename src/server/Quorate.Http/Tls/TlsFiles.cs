@@ -17,7 +17,7 @@ public sealed class TlsFiles
 
     public required string KeyFile { get; init; }
 
-    /// <summary>The certificate for outgoing connections. If it is empty, they use the server's certificate.</summary>
+    /// <summary>The path of the certificate for outgoing connections. If it is empty, they use <c>CertFile</c>.</summary>
     public string ClientCertFile { get; init; } = "";
 
     public string ClientKeyFile { get; init; } = "";
@@ -81,8 +81,8 @@ public sealed class TlsFiles
     internal CertificateTrust Trust => field ??= Issued?.Trust ?? CertificateTrust.FromFile(TrustedCaFile);
 
     /// <summary>
-    /// Reads every file once, so that a wrong file prevents the start. Throws an <see cref="IOException"/> that names the file
-    /// and the reason.
+    /// Checks the settings and reads the certificates and keys, so that a mistake prevents the start. It does not read the
+    /// revocation list. Throws an <see cref="IOException"/> with the reason.
     /// </summary>
     public void Check()
     {
@@ -132,7 +132,11 @@ public sealed class TlsFiles
         Trust.GetClientError(sent, chain) ?? GetNameValidationError(sent[0])
         ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
 
-    /// <summary>Whether a peer's certificate has to be valid for the address from which it connects.</summary>
+    /// <summary>
+    /// Whether a peer's certificate has to be valid for the address from which it connects. With a cluster secret, certificates
+    /// with the name <c>Identity.AnyMember</c> are exempt: members issue those for themselves, and could put any address into
+    /// them.
+    /// </summary>
     internal bool ChecksAddressOf(CallerCertificate certificate) =>
         !SkipsAddressCheck && (Issued is null || !certificate.Names.Contains(Identity.AnyMember));
 

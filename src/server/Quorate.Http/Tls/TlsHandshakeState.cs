@@ -7,14 +7,17 @@ using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
-/// <summary>The data of a connection during its TLS handshake, for the log message if the connection is refused.</summary>
+/// <summary>
+/// The state of one incoming connection's TLS handshake: what <c>TlsAcceptor</c> needs to decide whether to admit the connection,
+/// and to log the reason if it is refused.
+/// </summary>
 internal sealed class TlsHandshakeState
 {
     public const string NoCertificate = "tls: client didn't provide a certificate";
 
     /// <summary>
-    /// The attempt to which the running code belongs. <see cref="HandshakeErrorCapture"/> needs it, because Kestrel reports the
-    /// reason of a failed handshake only in its log.
+    /// The handshake to which the running code belongs; null once that handshake has succeeded.
+    /// <see cref="HandshakeErrorCapture"/> needs it, because Kestrel reports the reason of a failed handshake only in its log.
     /// </summary>
     public static readonly AsyncLocal<TlsHandshakeState?> Current = new();
 
@@ -28,14 +31,17 @@ internal sealed class TlsHandshakeState
     /// <summary>The TLS stream; null until the client's hello has arrived.</summary>
     public SslStream? Stream { get; set; }
 
-    /// <summary>Returns whether the client's certificates are accepted, and sets <see cref="Refusal"/> if not.</summary>
+    /// <summary>
+    /// Returns whether the client's certificates are accepted, and sets <see cref="Refusal"/> if not. It is null if the listener
+    /// demands no certificate.
+    /// </summary>
     public Func<IReadOnlyList<X509Certificate2>, bool>? Verify { get; set; }
 
     public string ServerName { get; set; } = "";
 
     /// <summary>
-    /// The data of the client's certificate; null if there is none or it was not checked yet. They are copied, because the
-    /// certificate object does not outlive the handshake.
+    /// The data of the client's certificate, copied because the certificate object does not outlive the handshake. It is set only
+    /// if the certificate was refused or the listener checks addresses; otherwise it is null.
     /// </summary>
     public CallerCertificate? Certificate { get; set; }
 
@@ -56,7 +62,7 @@ internal sealed class TlsHandshakeState
 
     public bool IsAdmitted { get; set; }
 
-    /// <summary>The exception that ended the handshake.</summary>
+    /// <summary>The first exception that Kestrel has logged for the handshake; null if there is none.</summary>
     public Exception? Failure { get; set; }
 
     /// <summary>The reason in the wording of Go's TLS library, for which operators search in the log.</summary>

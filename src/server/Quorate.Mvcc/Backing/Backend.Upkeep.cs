@@ -10,7 +10,10 @@ public sealed partial class Backend
     /// <summary>The number of pages that a step of a defragmentation moves. This takes a few milliseconds.</summary>
     public const int PagesInStep = 512;
 
-    /// <summary>Whether a stored index is being written, so that <see cref="ContinueStoringIndex"/> has work to do.</summary>
+    /// <summary>
+    /// Whether <see cref="ContinueStoringIndex"/> has work to do: a new stored index is incomplete, or was abandoned and must be
+    /// deleted.
+    /// </summary>
     public bool IsStoringIndex => _indexFiles is { IsWriting: true };
 
     /// <summary>
@@ -26,8 +29,8 @@ public sealed partial class Backend
     }
 
     /// <summary>
-    /// Starts a new round of checks, in which each page is compared with its checksum again. If the file was deleted, writes a
-    /// new one from the open file handle and returns true. The committer calls this at regular intervals.
+    /// Starts a new round of checks, in which each page is compared with its checksum again when it is next used. If the file was
+    /// deleted, writes a new one from the open file handle and returns true. The committer calls this at regular intervals.
     /// </summary>
     public bool Recheck()
     {
@@ -90,7 +93,8 @@ public sealed partial class Backend
         {
             if (thoroughly && _database.IsSearching)
             {
-                // Before a defragmentation, find out which pages are free.
+                // The search for free pages that began when the database was opened is not finished. Continue it first, because a
+                // defragmentation must know all free pages.
                 _database.SearchStep(pages);
                 return true;
             }
@@ -111,12 +115,15 @@ public sealed partial class Backend
     }
 
     /// <summary>
-    /// Whether some pages have not been checked since the database was opened. Until <see cref="CheckPages"/> has checked them
-    /// all, space that was free when the database was opened is not reused.
+    /// Whether some pages have not been checked since the database was opened. That check is also the search for free pages. So
+    /// until <see cref="CheckPages"/> has checked them all, space that was free when the database was opened is not reused.
     /// </summary>
     public bool HasUncheckedPages => Volatile.Read(ref _database).IsSearching;
 
-    /// <summary>Checks about this many more pages. The committer calls it between two commits.</summary>
+    /// <summary>
+    /// Checks about this many more of the pages that were not checked since the database was opened (see
+    /// <c>HasUncheckedPages</c>). It waits for a running commit.
+    /// </summary>
     /// <exception cref="BoltException">A page is damaged.</exception>
     public void CheckPages(int pages)
     {
@@ -137,8 +144,10 @@ public sealed partial class Backend
     /// <summary>
     /// Whether the next start would have to read so much that a new stored index is worth writing. Only the applier may call it.
     /// </summary>
-    /// <param name="least">The number of bytes that a start may always read.</param>
-    /// <param name="isLast">True when the member stops: then an eighth of the usual amount is enough.</param>
+    /// <param name="least">If a start would have to read fewer bytes than this, no new index is needed.</param>
+    /// <param name="isLast">
+    /// True when the member stops: a new index is then needed at an eighth of the bytes that are required otherwise.
+    /// </param>
     public bool NeedsStoredIndex(long least, bool isLast = false) =>
         _indexFiles?.IsWorthwhile(Size, least, isLast ? 8 : 1) ?? false;
 
@@ -149,7 +158,8 @@ public sealed partial class Backend
     public bool IsStoredIndexOlderThan(long revision) => _indexFiles?.IsOlderThan(revision) ?? false;
 
     /// <summary>
-    /// Writes the next part of a stored index. Returns false if there is nothing left to do. The committer calls it.
+    /// Writes the next part of a stored index. Returns false if there is nothing left to do. The committer calls it, and so does
+    /// <c>Keyspace.StoreIndex</c> when the member stops.
     /// </summary>
     /// <exception cref="IOException">Writing failed and was given up. The previous stored index is still valid.</exception>
     public bool ContinueStoringIndex() => _indexFiles?.Step() ?? false;

@@ -20,8 +20,8 @@ namespace Quorate.Mvcc.Backing;
 /// </para>
 /// <para>
 /// The applier thread makes changes, and the committer thread commits them. Readers run on any thread and never block. They all
-/// use the current <see cref="BackendView"/>. It is replaced under <c>_viewLock</c> and read without a lock: a reader that
-/// acquires a view which was just replaced tries again.
+/// use the current <see cref="BackendView"/>. It is replaced under <c>_viewLock</c> and read without a lock: a reader that finds
+/// its view already replaced and closed tries again with the new one.
 /// </para>
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
@@ -37,7 +37,9 @@ public sealed partial class Backend : IDisposable
     private volatile bool _isDisposed;
     private Batch _current = new();
 
-    /// <summary>The batch that is being committed; null if there is none. The applier sets it, the committer clears it.</summary>
+    /// <summary>
+    /// The batch that is being committed; null if there is none. <c>Freeze</c> sets it, and the end of the commit clears it.
+    /// </summary>
     private Batch? _frozen;
     private ulong _consistentIndex;
     private ulong _term;
@@ -96,15 +98,17 @@ public sealed partial class Backend : IDisposable
     public ulong ConsistentTerm => Volatile.Read(ref _term);
 
     /// <summary>
-    /// The number of changes to commit. A newly written stored index counts as one, because it becomes valid only when a commit
-    /// records its id.
+    /// The number of changes in the current batch, which is not yet being committed. A newly written stored index counts as one,
+    /// because it becomes valid only when a commit records its id.
     /// </summary>
     public int PendingOperations => _current.Operations + (_indexFiles is { IsReady: true } ? 1 : 0);
 
-    /// <summary>The size of the rows to commit, in bytes.</summary>
+    /// <summary>
+    /// The size in bytes of the new rows in the current batch. A row of a large deletion counts only with its key.
+    /// </summary>
     public long PendingBytes => _current.RowBytes;
 
-    /// <summary>The changes to commit. Only the applier may use them.</summary>
+    /// <summary>The current batch, which collects new changes. Only the applier may use it.</summary>
     internal Batch Pending => _current;
 
     /// <summary>The batch that is being committed; null if there is none.</summary>
@@ -116,7 +120,9 @@ public sealed partial class Backend : IDisposable
     /// <summary>Raised on the committing thread after each commit, with its duration.</summary>
     public event Action<TimeSpan>? Committed;
 
-    /// <summary>Raised on the reading thread if a page is damaged. Nothing that depends on the page may be served.</summary>
+    /// <summary>
+    /// Raised once, on the thread that first finds a damaged page. Nothing that depends on the page may be served.
+    /// </summary>
     public event Action<Exception>? Damaged;
 
     /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
@@ -282,7 +288,9 @@ public sealed partial class Backend : IDisposable
         return true;
     }
 
-    /// <summary>Commits the frozen batch, if there is one. The committer calls it.</summary>
+    /// <summary>
+    /// Commits the batch that <c>Freeze</c> has closed, if there is one. Usually the committer calls it, but the applier may too.
+    /// </summary>
     public void CommitFrozen()
     {
         lock (_commitLock)
@@ -339,8 +347,8 @@ public sealed partial class Backend : IDisposable
     }
 
     /// <summary>
-    /// Replaces the database with another file, which came from a snapshot. All changes must be committed. Current readers keep
-    /// the old database until they end.
+    /// Replaces the database with another file, which came from a snapshot. Changes that are not committed are discarded. Current
+    /// readers keep the old database until they end.
     /// </summary>
     public void Replace(string path)
     {
@@ -394,8 +402,8 @@ public sealed partial class Backend : IDisposable
 
     /// <summary>
     /// Checks that the file was not truncated, because reading missing pages through the memory mapping would end the process
-    /// (<see cref="BoltDatabase.CheckLength"/>). One check per clock tick detects nearly every case, and costs readers next to
-    /// nothing.
+    /// (<see cref="BoltDatabase.CheckLength"/>). One check each time that <c>Environment.TickCount64</c> has advanced detects
+    /// nearly every case, and costs readers next to nothing.
     /// </summary>
     private void CheckLength(BackendView view, long now)
     {

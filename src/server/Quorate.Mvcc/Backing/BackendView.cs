@@ -5,7 +5,8 @@ namespace Quorate.Mvcc.Backing;
 
 /// <summary>
 /// Everything that a reader can see at a moment: the committed state of the file, the batch that is being committed, and the
-/// batch that collects new changes. All readers between two commits share one view.
+/// batch that collects new changes. All readers share one view until the backend replaces it, for example when a commit begins or
+/// ends.
 /// </summary>
 /// <remarks>
 /// Only the count of users changes, with atomic operations. The last user closes the read transaction; until then, the database
@@ -47,16 +48,18 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
         }
     }
 
-    /// <summary>Returns a finder that speeds up reading many rows; null if the database has no rows.</summary>
+    /// <summary>Returns a finder that speeds up reading many rows; null if the file lacks the bucket "key".</summary>
     public BoltFinder? Finder() => _rows is null ? null : new BoltFinder(_rows);
 
     /// <summary>
-    /// Returns a finder that speeds up reading many rows that are scattered over the file; null if the database has no rows. It
-    /// finds only committed rows.
+    /// Returns a finder that speeds up reading many rows that are scattered over the file; null if the file lacks the bucket
+    /// "key". It finds only committed rows.
     /// </summary>
     public PrefetchingFinder? PrefetchingFinder() => _rows is null ? null : new PrefetchingFinder(committed, _rows);
 
-    /// <summary>Finds the row of a revision. Returns false if a compaction has removed it.</summary>
+    /// <summary>
+    /// Finds the row of a revision. Returns false if the view has no such row, for example because a compaction has removed it.
+    /// </summary>
     /// <param name="finder">A finder of this view; null to read a single row.</param>
     public bool TryGetRow(long main, long sub, out Row row, BoltFinder? finder = null, bool isTombstone = false)
     {
@@ -82,7 +85,7 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     }
 
     /// <summary>Passes all rows to a function in order, from a main revision on, until it returns false.</summary>
-    /// <param name="fromSub">The first sub-revision of that main revision.</param>
+    /// <param name="fromSub">The sub-revision at which to begin within the main revision <paramref name="from"/>.</param>
     public void VisitRows(long from, RowVisitor visit, long fromSub = 0)
     {
         if (_rows is not null)

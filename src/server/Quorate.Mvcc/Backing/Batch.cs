@@ -40,11 +40,15 @@ internal sealed class Batch
     private int _deletionCount;
 
     /// <summary>
-    /// The changes of all buckets in order. For the bucket "key" these are only deletions by compactions, and not its new rows.
+    /// The changes of all buckets in order. For the bucket "key" these are only the deletions of obsolete rows, and not its new
+    /// rows. A null value stands for a deletion.
     /// </summary>
     public List<(byte[] Bucket, byte[] Key, byte[]? Value)> Changes { get; } = [];
 
-    /// <summary>Whether the batch changes more than keys and leases: members, users, alarms or versions.</summary>
+    /// <summary>
+    /// Whether the batch changes a bucket other than those of keys and leases, for example members, users, alarms, or the
+    /// progress of a compaction.
+    /// </summary>
     public bool HasMetadata { get; private set; }
 
     /// <summary>
@@ -70,7 +74,7 @@ internal sealed class Batch
     /// <summary>The id of the stored index to store with the commit; 0 for none.</summary>
     public UInt128 StoredIndexId { get; set; }
 
-    /// <summary>True once the batch is being committed. Nothing may be added to it then.</summary>
+    /// <summary>True once <c>Backend.Freeze</c> has closed the batch for its commit. Nothing may be added to it then.</summary>
     public bool IsFrozen { get; set; }
 
     /// <summary>Adds a put or a deletion of a key in a bucket, and updates the estimates of the batch's memory.</summary>
@@ -79,8 +83,9 @@ internal sealed class Batch
     {
         if (bucket != Buckets.Key && (Changes is not [.., var last] || key.CommonPrefixLength(last.Key) < key.Length - 1))
         {
-            // The key is probably on another page than the previous one, so the commit will have to decode one more page. Add
-            // that page to the estimate of the commit's memory.
+            // This is the first change, or its key differs from the previous one before the last byte. It is then probably on
+            // another page, so the commit will have to decode one more page. Add that page to the estimate of the commit's
+            // memory.
             NoteDecoded(ItemsPerPage);
         }
 
@@ -121,7 +126,10 @@ internal sealed class Batch
         return exists;
     }
 
-    /// <summary>Passes the rows from a revision on to a function. Returns false as soon as that does.</summary>
+    /// <summary>
+    /// Passes the rows at or after a revision to <paramref name="visit"/>, in order. Stops and returns false as soon as that
+    /// function returns false.
+    /// </summary>
     public bool Visit(long main, long firstSub, RowVisitor visit)
     {
         foreach (PendingRow row in RowsFrom(main, firstSub))

@@ -22,7 +22,10 @@ public readonly unsafe struct Row
 
     public Row(ArraySegment<byte> bytes) => (_array, _offset, _length) = (bytes.Array, bytes.Offset, bytes.Count);
 
-    /// <param name="mapped">Bytes in the memory mapping of the file, which the garbage collector cannot move.</param>
+    /// <param name="mapped">
+    /// Bytes that the garbage collector cannot move, such as those in the memory mapping of the file. The row keeps only a
+    /// pointer to them.
+    /// </param>
     public Row(ReadOnlySpan<byte> mapped)
     {
         _pointer = (byte*)System.Runtime.CompilerServices.Unsafe.AsPointer(

@@ -39,7 +39,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     private Draft? _draft;
     private UInt128 _committed;
 
-    /// <summary>The number of the current file, 0 or 1. The next file gets the other number.</summary>
+    /// <summary>The number at the end of the current file's name, 0 or 1. The next file gets the other number.</summary>
     private int _place;
 
     /// <summary>The id of the valid index file, which the next commit records in the database; 0 if no file is valid.</summary>
@@ -51,7 +51,10 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
     /// <summary>Whether <see cref="Step"/> has something to do.</summary>
     public bool IsWriting => Volatile.Read(ref _draft) is { } draft && (draft.IsGivenUp || !draft.IsWhole);
 
-    /// <summary>Loads the file with an id. Returns false if there is none or it is damaged.</summary>
+    /// <summary>
+    /// Opens and verifies the index file that has this id, and keeps it for <c>DetachStored</c>. Returns false if there is none
+    /// or it is damaged.
+    /// </summary>
     public bool TryOpen(UInt128 id)
     {
         for (int place = 0; place < 2 && _stored is null; place++)
@@ -66,7 +69,7 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         return _stored is not null;
     }
 
-    /// <summary>Deletes the files that do not belong to the database.</summary>
+    /// <summary>Deletes the index files except the one that <c>TryOpen</c> has accepted; both if it has accepted none.</summary>
     public void DeleteOthers()
     {
         for (int place = 0; place < 2; place++)
@@ -120,14 +123,21 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         }
     }
 
-    /// <summary>Whether a start would have to read so much that a new file is worth writing.</summary>
+    /// <summary>
+    /// Whether a start would have to read so much that a new file is worth writing. Without a valid file it would read the whole
+    /// database. With one it would read the newer rows, whose weighted size must then also reach twice that of the file. The
+    /// result is false while a new file is under way.
+    /// </summary>
     /// <param name="size">The size of the database in bytes.</param>
-    /// <param name="least">The number of bytes that a start may always read.</param>
+    /// <param name="least">The weighted number of bytes below which a new file is never worth writing.</param>
     /// <param name="weight">The factor by which the bytes that a start would have to read are multiplied.</param>
     public bool IsWorthwhile(long size, long least, int weight) => Volatile.Read(ref _draft) is null
         && (_id == 0 ? size : _rows) * weight >= Math.Max(least, _id == 0 ? 0 : 2 * _length);
 
-    /// <summary>Whether a compaction at a revision may invalidate the file, and no newer one is being written.</summary>
+    /// <summary>
+    /// Whether a valid file is older than a revision, and no newer file is under way. A compaction at that revision may then
+    /// remove a row that is newer than the file, which invalidates the file.
+    /// </summary>
     public bool IsOlderThan(long revision) => Volatile.Read(ref _draft) is null && _id != 0 && _revision < revision;
 
     /// <summary>Begins a new file, which <see cref="Step"/> writes. The applier calls it between two log entries.</summary>
@@ -175,7 +185,10 @@ internal sealed class StoredIndexFiles(IFileSystem files, string path)
         }
     }
 
-    /// <summary>Deletes the previous file after a commit with a new id.</summary>
+    /// <summary>
+    /// Called after each commit with the id that it has recorded. Once the id of a new file is committed, no start needs the
+    /// previous file, so it is deleted.
+    /// </summary>
     public void HandleCommit(UInt128 id)
     {
         if (id == _committed)

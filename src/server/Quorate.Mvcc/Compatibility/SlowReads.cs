@@ -5,8 +5,8 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>
 /// Limits how long slow clients keep read transactions open. While one is open, the database cannot reuse freed pages, so it
 /// grows with each write. After two seconds, the rest of the response is copied into memory and the transaction is closed. If the
-/// rest is too large for that, the client may continue as long as it receives at least 1 MiB in ten seconds. Otherwise its
-/// response is ended.
+/// rest is too large for that, or the client is fast, the client may continue as long as it receives at least 1 MiB in ten
+/// seconds. If it receives less, its response is ended.
 /// </summary>
 /// <remarks>It serves callers of <see cref="RangeResult.SendSlowly"/>. The server itself uses
 /// <see cref="StateReclaimer"/>.</remarks>
@@ -39,7 +39,7 @@ public sealed class SlowReads(TimeProvider time, long? memory = null)
     /// </summary>
     public event Action<TimeSpan, bool>? Reported;
 
-    /// <summary>The age of the oldest read transaction that waits for its client.</summary>
+    /// <summary>The age of the oldest read transaction that waits for its client; zero if there is none.</summary>
     public TimeSpan Oldest
     {
         get
@@ -148,7 +148,8 @@ public sealed class SlowReads(TimeProvider time, long? memory = null)
         public required long Begun { get; init; }
 
         /// <summary>
-        /// When the client had last received another 1 MiB, as a timestamp. <see cref="Sent"/> is the number of bytes then.
+        /// The timestamp of the last check that found another 1 MiB sent, or of the registration if none has. <see cref="Sent"/>
+        /// is the number of bytes that the check found.
         /// </summary>
         public long Progressed { get; set; }
 

@@ -96,7 +96,9 @@ internal sealed class HistoryTree
     }
 
     /// <summary>Removes a key's history, merges nodes that become too small, and corrects the counts of live keys.</summary>
-    /// <param name="surplus">The surplus of the removed history.</param>
+    /// <param name="surplus">
+    /// The <c>KeyHistory.Surplus</c> of the removed history, which is subtracted from the sums of the nodes above it.
+    /// </param>
     public void Remove(byte[] key, int surplus)
     {
         Root = Own(Root);

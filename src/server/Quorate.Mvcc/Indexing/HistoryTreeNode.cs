@@ -96,8 +96,8 @@ internal sealed class HistoryTreeNode(bool isLeaf, long epoch)
 
     /// <summary>
     /// Returns the sum of <c>KeyHistory.Surplus</c> over all keys before the given one. Adding the live keys of the packed runs
-    /// to it gives the number of live keys. The nodes' sums are those of the revision at which this tree was published, so
-    /// <paramref name="at"/> must be that revision.
+    /// to it gives the number of live keys. The nodes' sums do not include later changes, so <paramref name="at"/> must be a
+    /// revision at which this tree was the published one.
     /// </summary>
     public long SurplusBelow(ReadOnlySpan<byte> key, long at)
     {
@@ -186,7 +186,8 @@ internal sealed class HistoryTreeNode(bool isLeaf, long epoch)
     }
 
     /// <summary>
-    /// Splits a full child. The last child stays nearly full, because often new keys are added only at the end.
+    /// Splits a full child in half. If it is the last child, it keeps seven eighths of its items instead, because new keys are
+    /// often added only at the end, and an even split would then leave every node half empty.
     /// </summary>
     public void Split(int index, long at)
     {
@@ -230,7 +231,7 @@ internal sealed class HistoryTreeNode(bool isLeaf, long epoch)
 
     /// <summary>
     /// Touches some histories to load them into the processor's cache. In such a tight loop, the cache misses overlap.
-    /// <c>Count</c> is a volatile read, so the compiler cannot remove it.
+    /// <c>KeyHistory.Count</c> is a volatile read, so the compiler cannot remove it.
     /// </summary>
     private void LoadIntoCache(int from, int end)
     {

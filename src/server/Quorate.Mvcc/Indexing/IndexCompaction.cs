@@ -9,8 +9,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </para>
 /// <para>
 /// Each step begins in the newest view of the index, because holding one view throughout would keep everything that is replaced
-/// in memory. Runs may be skipped if copying them would end a slow reader. They keep their obsolete revisions, which costs only
-/// memory.
+/// in memory. Compacting a run copies it, and slow readers keep the old run in memory. The remaining runs are skipped if those
+/// readers approach their memory limit. Skipped runs keep their obsolete revisions, which costs only memory.
 /// </para>
 /// </remarks>
 internal sealed class IndexCompaction
@@ -39,7 +39,10 @@ internal sealed class IndexCompaction
         index.BeginCompaction();
     }
 
-    /// <summary>Compacts a run or some histories. Returns false after the last. The caller must publish each step.</summary>
+    /// <summary>
+    /// Compacts one packed run or about this many histories, or does nothing while <c>IndexPacker.MustPause</c> holds. Returns
+    /// false when the compaction is complete. The caller must publish the index after each step.
+    /// </summary>
     public bool Step(int histories)
     {
         if (_packer.MustPause || CompactRun() || CompactHistories(histories))
@@ -53,14 +56,16 @@ internal sealed class IndexCompaction
     }
 
     /// <summary>
-    /// Compacts the next packed run that needs it. Returns false if no run was left, or if the rest is skipped.
+    /// Compacts the next packed run that has obsolete revisions. While <c>_packingSteps</c> remain, it visits every run instead,
+    /// and also packs histories into it. Returns false if no run was left, or if the rest is skipped.
     /// </summary>
     private bool CompactRun()
     {
         if (_nextRun is null || _packer.SparesReaders)
         {
-            // Either all runs are done, or copying more of them would end a slow reader. Skipping the rest is safe, because no
-            // read asks for an obsolete revision. The next compaction or packing removes them.
+            // Either all runs are done, or slow readers, which keep each replaced run in memory, are approaching the limit at
+            // which they are ended. Skipping the rest is safe, because no read asks for an obsolete revision. The next compaction
+            // or packing removes them.
             _nextRun = null;
             return false;
         }

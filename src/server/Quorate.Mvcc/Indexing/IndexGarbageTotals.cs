@@ -4,11 +4,12 @@ namespace Quorate.Mvcc.Indexing;
 /// Running totals of the memory that an index has replaced by copies since it was built. Earlier views may still refer to that
 /// memory, so the difference between the totals of two views estimates what the older one keeps alive.
 /// </summary>
-/// <param name="Source">Identifies the index.</param>
+/// <param name="Source">Identifies the index. Only totals with the same source can be compared.</param>
 /// <param name="Nodes">The bytes of replaced nodes of the tree.</param>
-/// <param name="Keys">The bytes of replaced histories and packed runs.</param>
+/// <param name="Keys">The bytes of replaced packed runs and of replaced histories, except the long ones.</param>
 /// <param name="Revisions">
-/// The bytes of replaced long histories. They are counted separately, because they may have grown since a view was published.
+/// The bytes of replaced long histories, which have more than <c>PackedRunBuilder.MaxRevisions</c> revisions. They are counted
+/// separately, because they may have grown since a view was published.
 /// </param>
 internal readonly record struct IndexGarbageTotals(object? Source, long Nodes, long Keys, long Revisions = 0)
 {

@@ -14,8 +14,8 @@ internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposabl
     private RowSorter _rows = new();
 
     /// <summary>
-    /// The revision of the last compaction, finished or not. Revisions that it has made obsolete are left out of the index, even
-    /// if their rows are still in the database.
+    /// The revision of the last compaction, finished or not; -1 if there is none. Revisions that it has made obsolete are left
+    /// out of the index, even if their rows are still in the database.
     /// </summary>
     public long Compacted { get; init; } = -1;
 

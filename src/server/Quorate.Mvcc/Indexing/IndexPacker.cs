@@ -8,12 +8,12 @@ namespace Quorate.Mvcc.Indexing;
 /// <param name="runLength">The maximum number of keys in a run.</param>
 internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int runLength = PackedRunBuilder.MaxKeys)
 {
-    /// <summary>The maximum number of histories that a step takes from the tree.</summary>
+    /// <summary>The maximum number of histories that one step moves from the tree into packed runs.</summary>
     public const int MaxPacked = 1024;
 
     /// <summary>
-    /// If <see cref="HeldByReaders"/> exceeds this share, runs are copied only when memory is urgently needed. Slow readers keep
-    /// each replaced run alive, and are ended when they keep too much.
+    /// If <see cref="HeldByReaders"/> exceeds this share, compactions and thorough passes stop copying runs, unless memory is
+    /// urgently needed. Slow readers keep each replaced run alive, and are ended when they keep too much.
     /// </summary>
     public const double SparedShare = 1.0 / 3;
 
@@ -27,37 +27,46 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     private const int ChangesPerStep = 64;
 
     /// <summary>
-    /// The number of changes between two steps while the fullness exceeds <see cref="Urgent"/>. A faster pass leaves less time
-    /// for new histories to accumulate.
+    /// The number of key changes for which one step of packing is due while <c>Fullness</c> exceeds <see cref="Urgent"/>. A
+    /// faster pass leaves less time for new histories to accumulate.
     /// </summary>
     private const int ChangesPerUrgentStep = 16;
 
     private const int MaxStepsInARow = 16;
 
     /// <summary>
-    /// While memory is tight, packing during a write copies a run only if that saves a share of the run's size. The required
-    /// share falls as memory fills up, but never below this value.
+    /// While memory is tight, packing during a write normally copies a run only if that saves a certain share of the run's size.
+    /// The required share falls as memory fills up, but never below this value.
     /// </summary>
     private const double MinSaving = 0.15;
 
     /// <summary>Above this <see cref="Fullness"/>, passes are thorough: they also pack keys with several revisions.</summary>
     private const double Tight = 0.5;
 
-    /// <summary>Above this <see cref="Fullness"/>, passes run faster, and no longer spare slow readers.</summary>
+    /// <summary>
+    /// Above this <see cref="Fullness"/>, passes run faster, and hold back for slow readers only once these exceed their memory
+    /// limit (see <c>MustPause</c>).
+    /// </summary>
     public const double Urgent = 0.75;
 
     private readonly Revision[] _kept = new Revision[PackedRunBuilder.MaxRevisions];
 
-    /// <summary>The number and the size of the histories that remained after the last pass.</summary>
+    /// <summary>
+    /// The number and the size of the histories that remained after the last pass or compaction, or that the index had at first.
+    /// The size is in bytes.
+    /// </summary>
     private (long Count, long Bytes) _left = (index.HistoryCount, index.HistoryBytes);
 
-    /// <summary>Where the running pass continues; null if there is none.</summary>
+    /// <summary>The key at which the running pass over the index continues; null if no pass is running.</summary>
     private byte[]? _next;
 
     private bool _isThorough;
     private int _credit;
 
-    /// <summary>Returns the share of its memory limit that the store takes.</summary>
+    /// <summary>
+    /// Returns how full memory is, where 1 means that the store has reached its limit. The keyspace reports a higher value than
+    /// the store's own share, up to <c>Urgent</c>, if clients are running out of memory.
+    /// </summary>
     public Func<double> Fullness { get; set; } = () => 0;
 
     /// <summary>
@@ -70,15 +79,17 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     public Func<double> HeldByReaders { get; set; } = () => 0;
 
     /// <summary>
-    /// The revision of the last compaction. Packing drops the revisions that this compaction has made obsolete.
+    /// The revision of the last compaction that has begun to clean this index; -1 if none has. Packing drops the revisions that
+    /// this compaction has made obsolete.
     /// </summary>
     public long Compacted { get; set; } = -1;
 
     public bool IsTight => Fullness() > Tight;
 
     /// <summary>
-    /// Whether packing must wait because memory is tight and a commit or a slow reader still refers to the old runs. Each run
-    /// that is copied would then be in memory twice.
+    /// Whether packing must wait, because the runs that it replaces would stay in memory beside their copies. That is so if
+    /// memory is tight while a large deletion is being committed, or if memory is urgently needed while slow readers already keep
+    /// more than their limit.
     /// </summary>
     public bool MustPause => IsTight && (IsCommittingDeletion() || (Fullness() > Urgent && HeldByReaders() > 1));
 
@@ -129,11 +140,15 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// </summary>
     public void EndPass() => _left = (index.HistoryCount, index.HistoryBytes);
 
-    /// <summary>Packs and compacts the run of a key. Returns the key from which to continue, or null at the end.</summary>
+    /// <summary>
+    /// Packs histories into the run to which the key <paramref name="from"/> belongs, and compacts that run. Returns the key from
+    /// which to continue, or null at the end.
+    /// </summary>
     /// <param name="leastSaving">
-    /// Null while memory is ample. Otherwise the step also packs keys with several revisions, but only if that saves at least
-    /// this share of the run's size. Passes follow each other closely when memory is tight, and without this threshold they would
-    /// copy whole runs for the sake of a few keys.
+    /// Null while memory is ample. If it is set, the step also packs keys with several revisions, but copies the run only if that
+    /// saves more than this share of its size. Passes follow each other closely when memory is tight, and without this threshold
+    /// they would copy whole runs for the sake of a few keys. It does not apply if the run has obsolete revisions, or if its
+    /// range has more histories than one step can handle.
     /// </param>
     public byte[]? Step(byte[] from, double? leastSaving)
     {

@@ -11,8 +11,8 @@ namespace Quorate.Mvcc.Indexing;
 internal sealed class KeyHistory(byte[] key)
 {
     /// <summary>
-    /// The fixed memory overhead of a history in bytes: its three objects, its share of the tree and of a copy of the tree, and
-    /// its entries in a <see cref="TombstoneList"/> once it is deleted.
+    /// The fixed memory overhead of a history in bytes: the object itself with the headers of its two arrays, its share of the
+    /// tree and of a copy of the tree, and its entries in a <see cref="TombstoneList"/> once it is deleted.
     /// </summary>
     private const int BaseSize = 210;
 
@@ -23,8 +23,8 @@ internal sealed class KeyHistory(byte[] key)
     private long _version;
 
     /// <summary>
-    /// The newest main revision if it is a put with sub-revision 0, as nearly all are; otherwise 0. One atomic read of it saves
-    /// most readers a cache miss in the array.
+    /// The main revision of the key's newest change if that is a put with sub-revision 0, as nearly all are; otherwise 0. One
+    /// atomic read of it saves most readers a cache miss in <c>_later</c>.
     /// </summary>
     private long _newestPut;
 
@@ -40,7 +40,8 @@ internal sealed class KeyHistory(byte[] key)
     public bool IsInTree { get; set; }
 
     /// <summary>
-    /// The create revision of the key's current generation, that is, since it was last created. Only the writer may read it.
+    /// The create revision of the key's current generation, that is, since it was last created; 0 after a deletion. Only the
+    /// writer may read it.
     /// </summary>
     public long Created => _created;
 
@@ -48,8 +49,8 @@ internal sealed class KeyHistory(byte[] key)
     public long Version => _version;
 
     /// <summary>
-    /// Set before the writer replaces this history with a compacted copy or a packed run. Later revisions of the key are not
-    /// added to this object.
+    /// Set when a compaction or packing takes this history out of the index, before that change is published. Later revisions of
+    /// the key are not added to this object.
     /// </summary>
     public bool IsReplaced { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
 
@@ -116,10 +117,13 @@ internal sealed class KeyHistory(byte[] key)
         Volatile.Write(ref _version, version);
     }
 
-    /// <summary>Returns the create revision and the version of a completed put; null if the history has a later change.</summary>
+    /// <summary>
+    /// Returns the key's create revision and version as of a put that <c>Add</c> has finished adding; null if the history has a
+    /// later change.
+    /// </summary>
     /// <remarks>
-    /// Any thread may call it. The writer publishes a revision before its numbers, and this method reads them in the opposite
-    /// order. If it has read a number of a later change, it therefore also sees that change, and returns null.
+    /// Any thread may call it. The writer publishes a revision before its create revision and version, and this method reads them
+    /// in the opposite order. If it has read a number of a later change, it therefore also sees that change, and returns null.
     /// </remarks>
     public (long Created, long Version)? GenerationOf(Revision put)
     {
@@ -144,7 +148,8 @@ internal sealed class KeyHistory(byte[] key)
     }
 
     /// <summary>
-    /// Finds the last revision before a change of a transaction. Returns false if there is none, or a deletion.
+    /// Finds the last revision strictly before the given main revision and sub-revision. Returns false if there is none, or if it
+    /// is a deletion.
     /// </summary>
     public bool TryGetBefore(long main, int sub, out Revision revision)
     {
@@ -169,8 +174,8 @@ internal sealed class KeyHistory(byte[] key)
     }
 
     /// <summary>
-    /// Returns the history after a compaction at a revision; this one if nothing is removed. Returns null if nothing is left and
-    /// the key is in no packed run.
+    /// Returns the history after a compaction at a revision; this one if nothing is removed. If nothing is left, it returns null,
+    /// or an empty history if the key is also in a packed run, whose revisions must stay hidden.
     /// </summary>
     public KeyHistory? Compact(long at)
     {
@@ -185,7 +190,7 @@ internal sealed class KeyHistory(byte[] key)
             return IsPacked ? new(key) { IsPacked = true, IsCountedInRun = IsCountedInRun, IsInTree = IsInTree } : null;
         }
 
-        // All revisions except the first are in the array.
+        // The oldest revision that survives goes into _first, and the remaining ones into a new array _later.
         var compacted = new KeyHistory(key)
         {
             _first = At(_later, first),

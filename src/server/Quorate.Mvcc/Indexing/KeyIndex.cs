@@ -9,8 +9,8 @@ namespace Quorate.Mvcc.Indexing;
 /// </summary>
 /// <remarks>
 /// One writer changes the index, and readers use no lock. They read the published view, which the writer replaces with a volatile
-/// write after each complete change. Whatever removes revisions works on copies that the writer has created since the last
-/// publication, as their epoch shows. So a view keeps every revision that it had, whatever is compacted later.
+/// write after each complete change. Compaction and packing never remove anything from a published node, run or history; they
+/// replace it with a copy. So a view keeps every revision that it had, whatever is compacted later.
 /// </remarks>
 internal sealed class KeyIndex
 {
@@ -67,8 +67,8 @@ internal sealed class KeyIndex
     public KeyIndexView Working => new(_tree.Root, _packed, 0);
 
     /// <summary>
-    /// The memory that the index needs. It includes room to delete all keys, and for the two copies of one history that growing,
-    /// storing or loading it can make. Any thread may read it.
+    /// The memory in bytes that the index needs. It includes room to delete all keys, and for the two copies of one history that
+    /// growing, storing or loading it can make. Any thread may read it.
     /// </summary>
     public long Bytes => _runBytes + HistoryBytes + (2 * _largest);
 
@@ -77,7 +77,10 @@ internal sealed class KeyIndex
     public long HistoryCount { get; private set; }
 
     /// <summary>Makes all changes visible to readers. The writer calls it when a change is complete.</summary>
-    /// <param name="revision">The revision that the change has created. The view applies from this revision on.</param>
+    /// <param name="revision">
+    /// The revision of the store once the change is complete. If the change needs a new view, that view applies from this
+    /// revision on.
+    /// </param>
     public void Publish(long revision)
     {
         _packed = _uncounted.Count > 0 ? _packed.Recount(_uncounted) : _packed;
@@ -121,9 +124,9 @@ internal sealed class KeyIndex
     {
         if (history.IsLive == revision.IsTombstone)
         {
-            // The key is deleted or created again, which changes the history's surplus. Surpluses are counted in the tree, so the
-            // history must be in it. Insert it before the change: a node that splits adds up the surpluses of its histories, and
-            // would count this one twice.
+            // A live key is deleted, or a key that is not live is put. That changes KeyHistory.Surplus, the history's part in the
+            // count of live keys. The tree adds up the surpluses, so the history must be in it. Insert it before the change: a
+            // node that splits adds up the surpluses of its histories, and would count this one twice.
             if (!history.IsInTree)
             {
                 _tree.Insert(history);
@@ -161,7 +164,10 @@ internal sealed class KeyIndex
 
     public void EndCompaction() => _largest = _largestLately;
 
-    /// <summary>Removes the revisions that a compaction does not keep from a current history.</summary>
+    /// <summary>
+    /// Replaces a history by one without the revisions that a compaction at <paramref name="at"/> makes obsolete, or removes it
+    /// if nothing is left of an unpacked key. The history must not have been replaced already.
+    /// </summary>
     public void Compact(KeyHistory history, long at)
     {
         KeyHistory? left = history.Compact(at);
@@ -192,7 +198,10 @@ internal sealed class KeyIndex
         }
     }
 
-    /// <summary>Replaces a run, and some histories of its range, by runs that have the same keys.</summary>
+    /// <summary>
+    /// Replaces the run with the given number by <paramref name="runs"/>, and removes the histories in <paramref name="packed"/>,
+    /// whose remaining revisions are in those new runs.
+    /// </summary>
     public void Replace(int number, IReadOnlyList<PackedKeyRun> runs, List<KeyHistory> packed)
     {
         PackedKeyRun? old = number < _packed.RunCount ? _packed[number] : null;

@@ -21,7 +21,10 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
     /// </summary>
     public long Bytes { get; init; }
 
-    /// <summary>The number of keys that exist at the revision of the view.</summary>
+    /// <summary>
+    /// The number of keys that exist at the revisions for which this view is the published one. Creating or deleting a key always
+    /// leads to a new view.
+    /// </summary>
     public long Live => changed.Surplus + packed.Count - packed.DeletedCount;
 
     public KeyEntry? Find(ReadOnlySpan<byte> key)
@@ -35,7 +38,8 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
     }
 
     /// <summary>
-    /// Returns the number of live keys in a range without visiting each key. The revision must be that of the view.
+    /// Returns the number of live keys in a range without visiting each key. The end <paramref name="below"/> is exclusive, or
+    /// null for an open range. <paramref name="at"/> must be a revision at which this view was the published one.
     /// </summary>
     public long CountLive(byte[] from, byte[]? below, long at) =>
         Math.Max(0, (below is null ? Live : LiveBelow(below, at)) - LiveBelow(from, at));
@@ -85,11 +89,12 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
     }
 
     /// <summary>
-    /// Returns the histories from a place on, for a compaction. Those in the tree come first, and then those of packed keys, so
-    /// some are returned twice.
+    /// Returns the histories for a compaction: first those in the tree, and then those of packed keys, so some are returned
+    /// twice. It begins at the key <paramref name="from"/>, in the second part if <paramref name="isInRun"/> is true.
     /// </summary>
     /// <remarks>
-    /// A walk may continue in a later view. A history leaves the tree or its run only by being packed, which compacts it too.
+    /// A compaction may continue its walk in a later view without missing a history, because only compaction and packing take
+    /// histories out of the tree or a run, and packing drops obsolete revisions too.
     /// </remarks>
     public IEnumerable<(KeyHistory History, bool IsInRun)> Histories(byte[] from, bool isInRun)
     {

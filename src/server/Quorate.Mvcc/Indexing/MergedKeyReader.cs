@@ -13,7 +13,9 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
 
     public ReadOnlySpan<byte> Key => _key.AsSpan(0, _current.KeyLength);
 
-    /// <summary>The memory of the keys before any is read.</summary>
+    /// <summary>
+    /// The memory in bytes of all runs and histories when this reader was created. It does not fall as they are read.
+    /// </summary>
     public long Bytes { get; } = runs.Sum(run => (long)run.Size) + histories.Sum(history => (long)history.Size);
 
     public bool MoveNext()

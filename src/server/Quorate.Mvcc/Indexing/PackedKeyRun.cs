@@ -36,8 +36,10 @@ internal sealed class PackedKeyRun
     /// The last put, create revision and version of each key. <paramref name="lowest"/> is subtracted from the main revisions and
     /// create revisions, so that they fit into 32 bits.
     /// </param>
-    /// <param name="earlier">The revisions before those, key by key, as <see cref="PackedRevision"/> encodes them.</param>
-    /// <param name="earlierEnds">The end of each key's part of <paramref name="earlier"/>.</param>
+    /// <param name="earlier">
+    /// The revisions before each key's last put, key by key, as <see cref="PackedRevision"/> encodes them.
+    /// </param>
+    /// <param name="earlierEnds">The exclusive end of each key's part of <paramref name="earlier"/>.</param>
     public PackedKeyRun(SortedKeys keys, long lowest, ReadOnlySpan<(uint Main, ushort Sub, uint Created, uint Version)> revisions,
         ReadOnlySpan<ulong> earlier, ReadOnlySpan<ushort> earlierEnds)
     {
@@ -59,7 +61,8 @@ internal sealed class PackedKeyRun
             {
                 if (_versions is null)
                 {
-                    // All keys before this one have the version 1.
+                    // This is the first key that needs the two arrays. All keys before it have the version 1, and were created by
+                    // their last put, so their create revisions equal their main revisions.
                     _created = _mains.ToArray();
                     _versions = new uint[revisions.Length];
                     _versions.AsSpan(0, index).Fill(1);
@@ -99,7 +102,10 @@ internal sealed class PackedKeyRun
     /// <summary>The number of tombstones. Only the writer may read it.</summary>
     public int DeletedCount { get; private set; }
 
-    /// <summary>The lowest revision at which a compaction may remove packed revisions. Only the writer may read it.</summary>
+    /// <summary>
+    /// The lowest revision at which a compaction may remove packed revisions; <c>long.MaxValue</c> if none can become obsolete
+    /// yet. Only the writer may read it.
+    /// </summary>
     public long CompactableAt { get; private set; } = long.MaxValue;
 
     /// <summary>The memory of the run in bytes, without its histories. It includes room for deleting all its keys.</summary>
@@ -191,7 +197,10 @@ internal sealed class PackedKeyRun
     /// </summary>
     public int UnusedBytes { get; private set; }
 
-    /// <summary>Returns the history of a key that was changed after it was packed; null for all others.</summary>
+    /// <summary>
+    /// Returns the history that replaces a key's packed revisions; null if it has none. A key gets one when it is put again after
+    /// packing, but normally not when it is only deleted.
+    /// </summary>
     public KeyHistory? HistoryAt(int index) =>
         Volatile.Read(ref _histories) is { } histories ? Volatile.Read(ref histories[index]) : null;
 
@@ -211,7 +220,9 @@ internal sealed class PackedKeyRun
         Volatile.Write(ref _histories[index], history);
     }
 
-    /// <summary>Returns a run with the same packed data and a list of histories of its own.</summary>
+    /// <summary>
+    /// Returns a run that shares this one's packed data but has its own array of histories, and marks this run as replaced.
+    /// </summary>
     public PackedKeyRun Copy(long epoch)
     {
         var copy = (PackedKeyRun)MemberwiseClone();

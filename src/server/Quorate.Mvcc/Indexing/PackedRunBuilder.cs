@@ -33,7 +33,10 @@ internal sealed class PackedRunBuilder(int length)
     private long _lowest = long.MaxValue;
     private long _highest;
 
-    /// <summary>Whether a run can hold the revisions of a key. In practice, that depends only on their number.</summary>
+    /// <summary>
+    /// Whether a run can hold the revisions of a key. There must be at most <c>MaxRevisions</c>, the last put must be followed by
+    /// at most one tombstone, and the numbers must fit into the run's arrays. An empty list passes, because <c>Add</c> skips it.
+    /// </summary>
     public static bool CanPack(ReadOnlySpan<Revision> revisions, long created, long version)
     {
         if (revisions.Length is 0 or > MaxRevisions)
@@ -58,7 +61,7 @@ internal sealed class PackedRunBuilder(int length)
         };
     }
 
-    /// <summary>Adds a key for which <see cref="CanPack"/> holds, unless it has no revisions.</summary>
+    /// <summary>Adds a key, for which <see cref="CanPack"/> must hold. A key without revisions is skipped.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<Revision> revisions, long created, long version)
     {
         if (!revisions.IsEmpty)
@@ -104,7 +107,10 @@ internal sealed class PackedRunBuilder(int length)
         return _runs;
     }
 
-    /// <summary>Starts a new run if necessary, and returns the space for the next key.</summary>
+    /// <summary>
+    /// Records the revisions of the next key, in a new run if the current one cannot take them. Returns the space into which the
+    /// caller must copy the key's bytes.
+    /// </summary>
     private Span<byte> Next(int size, ReadOnlySpan<Revision> revisions, long created, long version)
     {
         bool isDeleted = revisions[^1].IsTombstone;
@@ -115,7 +121,8 @@ internal sealed class PackedRunBuilder(int length)
         // run needs no extra arrays.
         (created, version) = isDeleted ? (revision.Main, 1) : (created, version);
 
-        // The create revision is never above the main revision. It is 0 in a row that "etcdutl snapshot restore" has written.
+        // A run stores revisions as 32-bit offsets from its lowest one. The create revision is never above the main revision, so
+        // it sets the lower bound. It can be far below: it is 0 in a row that "etcdutl snapshot restore" has written.
         long lowest = Math.Min(_lowest, created), highest = Math.Max(_highest, revision.Main);
         if (_ends.Count == length || _length + (_earlier.Count * sizeof(ulong)) >= MaxBytes || highest - lowest > uint.MaxValue)
         {

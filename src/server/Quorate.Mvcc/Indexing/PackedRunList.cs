@@ -12,8 +12,8 @@ internal sealed class PackedRunList
     private readonly long[] _before;
 
     /// <summary>
-    /// The number of tombstones that each run had when this list was made, as running totals within blocks. A deletion makes a
-    /// new list, and copies only its block.
+    /// The number of tombstones that each run had when this list was made, as running totals within blocks of <c>RunsPerBlock</c>
+    /// runs. A deletion makes a new list, which recounts only the affected blocks and shares the others.
     /// </summary>
     private readonly int[][] _deleted;
 
@@ -94,8 +94,8 @@ internal sealed class PackedRunList
     }
 
     /// <summary>
-    /// Like <see cref="CountBelow"/>, but without deleted keys. The stored counts of tombstones are those of the revision at
-    /// which this list was published, so <paramref name="at"/> must be that revision.
+    /// Like <see cref="CountBelow"/>, but without deleted keys. The stored counts of tombstones do not include later deletions,
+    /// so <paramref name="at"/> must be a revision at which this list was the published one.
     /// </summary>
     public long CountLiveBelow(ReadOnlySpan<byte> key, long at)
     {

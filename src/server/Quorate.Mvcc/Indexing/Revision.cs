@@ -11,9 +11,10 @@ public readonly record struct Revision(long Main, int Sub, bool IsTombstone) : I
     public int CompareTo(Revision other) => Main != other.Main ? Main.CompareTo(other.Main) : Sub.CompareTo(other.Sub);
 
     /// <summary>
-    /// Returns what a compaction leaves of a key's revisions in the index: all that are later, and the last one at or before it
-    /// if that is a put. The database also keeps the tombstones of the compacted revision itself (spec 02 §1). No read looks
-    /// those up, and without them a deletion and one compaction free all memory of a key.
+    /// Returns those of a key's revisions that stay in the index after a compaction at <paramref name="compacted"/>: all later
+    /// ones, and the last one at or before the compaction if that is a put. The database also keeps the tombstones of the
+    /// compacted revision itself (spec 02 §1). The index drops them, because no read looks them up, and so a deletion followed by
+    /// one compaction frees all memory of a key.
     /// </summary>
     internal static ReadOnlySpan<Revision> KeptOf(ReadOnlySpan<Revision> revisions, long compacted)
     {

@@ -22,7 +22,8 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
     private const int MaxSplits = 64;
 
     /// <summary>
-    /// The mask of the bits in a slot that hold the key's place plus one. The remaining bits are taken from the key's hash.
+    /// The mask of the bits in a slot of the hash table that hold the key's place (its offset in <c>_keys</c>) plus one, so that
+    /// 0 can mean an empty slot. The remaining bits are taken from the key's hash.
     /// </summary>
     private const long PlaceBits = (1L << 40) - 1;
 
@@ -52,7 +53,9 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
 
     public RowSorter() => _compare = (one, other) => KeyAt(one).SequenceCompareTo(KeyAt(other));
 
-    /// <summary>The bytes that hold the rows so far.</summary>
+    /// <summary>
+    /// The native memory in bytes that the added rows and the hash table use, without spare capacity of the buffers.
+    /// </summary>
     public long Size => _length + ((long)_revisionCount * sizeof(LoadedRevision)) + (_slotCount * sizeof(long));
 
     public ReadOnlySpan<byte> Key => KeyAt(_slots[_current]);
@@ -89,7 +92,7 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
     /// <summary>Sorts the keys. No row may be added afterwards.</summary>
     public void Sort()
     {
-        // The hash table is no longer needed, so reuse its memory for the array of places that is sorted.
+        // The hash table is no longer needed, so reuse its memory for the array that is sorted: the offsets of all keys in _keys.
         for (long place = 0, index = 0; place < _length; place += SizeOf(At(place)->Length))
         {
             _slots[index++] = place;
@@ -177,8 +180,8 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
     }
 
     /// <summary>
-    /// Sorts keys that are equal up to a depth. It compares the next eight bytes as one number, and then sorts each group with
-    /// equal numbers by the eight bytes after them.
+    /// Sorts keys, given by their offsets in <c>_keys</c>, whose first <paramref name="depth"/> bytes are equal. It compares the
+    /// next eight bytes as one number, and then sorts each group with equal numbers by the eight bytes after them.
     /// </summary>
     private void Sort(Span<long> places, int depth, int splits)
     {
@@ -207,7 +210,7 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
                 }
 
                 // If all eight bytes are equal in all keys, some may end here while others continue with zero bytes. Only
-                // comparing whole keys can distinguish them.
+                // comparing whole keys can distinguish them, and passing MaxSplits selects that.
                 Sort(places[index..next], depth + sizeof(ulong), next - index == places.Length ? MaxSplits : splits + 1);
             }
         }
@@ -217,7 +220,7 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
         }
     }
 
-    /// <summary>Returns the number of bytes that all keys have in common, but at least the depth.</summary>
+    /// <summary>Returns the length of the prefix that all these keys share, but at least <paramref name="depth"/>.</summary>
     private int SkipCommon(Span<long> places, int depth)
     {
         ReadOnlySpan<byte> common = KeyAt(places[0]);
@@ -238,7 +241,10 @@ internal sealed unsafe class RowSorter : ISortedKeyReader, IDisposable
         public Revision Revision => new(Main, Sub < 0 ? ~Sub : Sub, Sub < 0);
     }
 
-    /// <summary>A key with the numbers of its newest row, and its length in bytes.</summary>
+    /// <summary>
+    /// The record before a key's bytes in <c>_keys</c>: the revision, create revision, version and lease of its newest row, and
+    /// the key's length in bytes.
+    /// </summary>
     [StructLayout(LayoutKind.Sequential, Pack = 1)]
     private readonly record struct LoadedKey(LoadedRevision Newest, long Created, long Version, long Lease, int Length);
 }

@@ -14,7 +14,7 @@ internal sealed class SortedKeys
     private readonly ulong[] _heads;
 
     /// <param name="keys">The keys in order, one directly after the other. There is at least one.</param>
-    /// <param name="ends">The end of each key in <paramref name="keys"/>.</param>
+    /// <param name="ends">The exclusive end of each key in <paramref name="keys"/>.</param>
     public SortedKeys(ReadOnlySpan<byte> keys, ReadOnlySpan<int> ends)
     {
         int count = ends.Length;

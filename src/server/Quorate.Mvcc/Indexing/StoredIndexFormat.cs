@@ -12,7 +12,8 @@ namespace Quorate.Mvcc.Indexing;
 ///          | the lease, if there is one, varint
 /// revision: main revision - the one before it in the block, signed varint | 2 * sub revision + (is a tombstone), varint
 /// </code>
-/// A checksum is the CRC-32C of everything up to there without the frames, so a block is valid only at its place in its file.
+/// A frame is the length and the checksum with which a block or the end begins. Its checksum is the CRC-32C of the file up to the
+/// end of that block, without the frames, so a block is valid only at its place in its file.
 /// </summary>
 internal static class StoredIndexFormat
 {

@@ -5,9 +5,10 @@ using Quorate.Storage.Files;
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
-/// Writes the key index to a file, in steps, while keys change. The file has all revisions up to the one at which the writer was
-/// created. For a key that changes in the meantime, it may have the create revision, version and lease of a later revision, and
-/// it may or may not have revisions that a compaction removes. <see cref="Backing.StoredIndexFiles"/> explains why that is safe.
+/// Writes the key index to a file, in steps, while keys change. The file has all revisions up to the one that is passed to the
+/// constructor. For a key that changes in the meantime, it may have the create revision, version and lease of a later revision,
+/// and it may or may not have revisions that a compaction removes. <see cref="Backing.StoredIndexFiles"/> explains why that is
+/// safe.
 /// </summary>
 internal sealed class StoredIndexWriter : IDisposable
 {
@@ -77,7 +78,8 @@ internal sealed class StoredIndexWriter : IDisposable
 
         if (!more || Length - _synced >= SyncedAtOnce)
         {
-            // Sync often, because a sync of the log also waits for earlier writes of other files.
+            // Sync often, so that little unsynced data piles up. A sync of the WAL also waits for earlier writes to other files,
+            // and clients' writes wait for that sync.
             _file.Sync();
             _synced = Length;
         }
@@ -97,7 +99,8 @@ internal sealed class StoredIndexWriter : IDisposable
         entry.CopyRevisions(_revision, _revisions, out long created, out long version);
         if (_revisions.Count == 0)
         {
-            // The key was created after the file's revision, so leave it out. A start finds it in the rows after that revision.
+            // The key has no revision up to that of the file: it was created later, or a compaction has removed the older ones.
+            // Leave it out. A start finds its later changes in the rows after the file's revision.
             return;
         }
 
