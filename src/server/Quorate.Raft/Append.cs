@@ -22,8 +22,9 @@ public sealed class Append
     public Snapshot? Snapshot { get; init; }
 
     /// <summary>
-    /// True if the host must sync the write to disk (fsync) before it sends <see cref="MessagesAfter"/>. False if only the commit
-    /// index has changed: it can be recovered from the other members.
+    /// True if the host must sync the write to disk (fsync) before it sends <see cref="MessagesAfter"/>. False if there is
+    /// nothing to write but, at most, a new commit index, which can be recovered from the other members. The commit of a
+    /// configuration change is synced nevertheless.
     /// </summary>
     public bool MustSync { get; init; }
 

@@ -5,9 +5,9 @@ namespace Quorate.Raft;
 /// Members apply a change at different times, so they may count majorities in different configurations. That is safe as long as
 /// these configurations are at most one change apart, because any majority before a change overlaps any majority after it. Two
 /// rules limit the distance. A leader appends a change only when it has applied all earlier ones, so all changes in a log but the
-/// last are committed. And a member campaigns only when it has applied these, and any other change that it knows to be committed.
-/// Without these rules, a candidate that is two changes behind could win with a majority that has no member in common with the
-/// current one, and there would be two leaders.
+/// last are committed. And a member campaigns only when it has applied all changes in its log but the last, and any other change
+/// that it knows to be committed. Without these rules, a candidate that is two changes behind could win with a majority that has
+/// no member in common with the current one, and there would be two leaders.
 /// </remarks>
 public sealed partial class RaftNode
 {
@@ -124,7 +124,8 @@ public sealed partial class RaftNode
         && change.Changes.Any(single => single.Type == ConfChangeType.RemoveNode && single.NodeId == Id);
 
     /// <summary>
-    /// Returns the index of an unapplied entry, proposed by an earlier leader, that removes this member; 0 if there is none.
+    /// Returns the index of an unapplied entry, proposed by an earlier leader, that removes this member; 0 if there is none, or
+    /// if <see cref="RaftOptions.StopsAtOwnRemoval"/> is off.
     /// </summary>
     private ulong FindOwnRemoval()
     {

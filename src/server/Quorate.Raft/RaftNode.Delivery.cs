@@ -12,7 +12,8 @@ namespace Quorate.Raft;
 public sealed partial class RaftNode
 {
     /// <summary>
-    /// Whether this follower has nothing to write or apply. One tick of waiting for the disk is tolerated, because responses to
+    /// Whether this follower tells its leader that it has nothing to write or apply, which requires
+    /// <see cref="RaftOptions.HandsOverWhenStalled"/>. One tick of waiting for the disk is tolerated, because responses to
     /// appends pass through the host's log writer even if there is nothing to write, and a tick may find one there.
     /// </summary>
     private bool ReportsIdleness => _options.HandsOverWhenStalled && _stalledTicks <= 1 && _log.Durable == _log.LastIndex
@@ -62,8 +63,9 @@ public sealed partial class RaftNode
         SendTimeoutNow(successor);
         return successor;
 
-        // A follower is starved if it has reported idleness over a long enough period, and has done so recently. Its reports may
-        // have gaps, because a lost packet also holds up the heartbeats behind it until the stream is reopened.
+        // A follower is starved if it has reported for at least the given number of ticks that it has nothing to write although
+        // it lacks entries, and its last such report is fewer than that many ticks old. Its reports may have gaps, because a lost
+        // packet also holds up the heartbeats behind it until the stream is reopened.
         bool IsStarved(Progress each) => each.Idle is { } idle && idle.Last - idle.First >= ticks && _ticks - idle.Last < ticks;
 
         bool IsHeard(Progress each) => each.Idle is not { } idle || _ticks - idle.Last < _options.ElectionTick;

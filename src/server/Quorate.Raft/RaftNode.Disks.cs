@@ -29,10 +29,15 @@ public sealed partial class RaftNode
     /// </summary>
     private int _voteTicks;
 
-    /// <summary>The last term in which this member's election timed out; 0 after a late vote was taken into account.</summary>
+    /// <summary>
+    /// The last term in which this member's own election timed out. It returns to 0 when a late vote has lengthened the timeout,
+    /// or when a leader has committed an entry of the current term.
+    /// </summary>
     private ulong _abandonedTerm;
 
-    /// <summary>The last term in which this member, as a candidate, doubled its wait in favour of a rival.</summary>
+    /// <summary>
+    /// The last term in which this member, as a candidate, doubled <see cref="_voteTicks"/> to let a better candidate win.
+    /// </summary>
     private ulong _yieldedTerm;
 
     /// <summary>
@@ -45,9 +50,10 @@ public sealed partial class RaftNode
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 
     /// <summary>
-    /// Measures this member's disk at each tick. Returns true if the election timer must stand still, which is the case while
-    /// there is no leader and a write is pending. That write is a new term or a vote, and the other members hear of it only once
-    /// it is durable, so the time until then must not count against the election.
+    /// Measures this member's disk at each tick. Returns true if the election timer must stand still, which with
+    /// <see cref="RaftOptions.WaitsForSlowVotes"/> is the case while there is no leader and a write is pending. That write is
+    /// usually a new term or a vote, and the other members hear of it only once it is durable, so the time until then must not
+    /// count against the election.
     /// </summary>
     private bool TickDisk()
     {
@@ -64,8 +70,8 @@ public sealed partial class RaftNode
             return false;
         }
 
-        // A single slow sync may be a passing outage, which says nothing about the next sync. So the estimate grows only as far
-        // as both the previous sync and the current one were slow.
+        // A single slow sync may be a passing outage, which says nothing about the next sync. So the estimated duration of a vote
+        // grows only as far as both the previous sync and the current one were slow.
         long repeated = Math.Min(_stalledTicks, _lastSyncTicks);
         AllowForVotes((int)repeated - 1);
         return true;
@@ -94,8 +100,9 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// With slow disks, two candidates can interrupt each other term after term, because each hears of the other too late. So the
-    /// one with the worse log, or with the lower id if the logs are equal, waits twice as long in each term in which it meets the
-    /// other. It does so only once in a term: a rival that can send but not receive asks again and again, and never wins.
+    /// one with the worse log, or with the lower id if the logs are equal, doubles the extra time that it allows for slow votes,
+    /// in each term in which it meets the other. It does so only once in a term: a rival that can send but not receive asks again
+    /// and again, and never wins.
     /// </summary>
     private void YieldToRival(Message message)
     {

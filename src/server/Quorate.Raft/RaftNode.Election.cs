@@ -80,8 +80,8 @@ public sealed partial class RaftNode
         {
             if (_log[index].Type != EntryType.Normal)
             {
-                // Until the new configuration is applied, this member could be elected by a majority of the old one while others
-                // elect another leader by a majority of the new one.
+                // This is a committed configuration change. Until it is applied, this member could be elected by a majority of
+                // the old voters while others elect another leader by a majority of the new ones.
                 Log($"{Id:x} cannot campaign at term {_term} since there are still pending configuration changes to apply");
                 return;
             }
@@ -109,7 +109,8 @@ public sealed partial class RaftNode
         {
             if (voter == Id)
             {
-                // This member's vote for itself counts only once it is durable, like any other vote.
+                // This member's vote for itself counts only once it is durable, like any other vote. So it is queued as a
+                // response, which Appended handles after the write.
                 _ownResponses.Add(new Message
                 {
                     Type = preVote ? MessageType.PreVoteResp : MessageType.VoteResp,
@@ -159,10 +160,10 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// Advances the commit index from a refused vote. A member that has applied its own removal adds the index and term of a
-    /// committed entry to its refusals. It may have the longest log, so that it refuses everybody, and it cannot campaign itself.
-    /// A candidate that still counts it as a voter can then win only after it has learned that the removal is committed. The
-    /// message's term does not matter: a committed entry stays committed, and a log that has that entry also has the same entries
-    /// before it.
+    /// committed entry to its refusals. That member may have the longest log, so that it refuses everybody, and it cannot
+    /// campaign itself. A candidate that still counts it as a voter can then win only after it has learned that the removal is
+    /// committed. The message's term does not matter: a committed entry stays committed, and a log that has that entry also has
+    /// the same entries before it.
     /// </summary>
     private void LearnCommitFromRefusal(Message message)
     {

@@ -12,16 +12,24 @@ public sealed partial class RaftNode
     /// </summary>
     private ulong _stoppedLeader;
 
-    /// <summary>The term in which a leader's end was last reported.</summary>
+    /// <summary>
+    /// The last term in which this member forgot its leader because that leader's process was reported to have ended.
+    /// </summary>
     private ulong _stoppedInTerm;
 
     /// <summary>The last pre-vote request that was ignored because this member trusted its leader.</summary>
     private Message? _ignoredPreVote;
 
-    /// <summary>How much the host wants a voter to succeed this member in a handover. Greater values go first.</summary>
+    /// <summary>
+    /// Returns, for a voter's id, how much the host wants that voter to get the leadership when this member hands it over.
+    /// Greater pairs are preferred. It is null if the host has no preference.
+    /// </summary>
     internal Func<ulong, (long, long)>? Rank { get; set; }
 
-    /// <summary>Reports that the process of a member seems to have ended.</summary>
+    /// <summary>
+    /// Reports that the process of a member seems to have ended. If that is this follower's leader, and the options make a false
+    /// report harmless, the follower forgets the leader without waiting for the election timeout.
+    /// </summary>
     /// <param name="campaigns">False for a member that should only vote until its own election timeout is over.</param>
     internal void ReportStopped(ulong member, bool campaigns = true)
     {
@@ -50,11 +58,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Repeats an early election whose votes are split. It is called while the election is undecided. Among five voters, two
-    /// members may both win their pre-votes before they hear of each other, and then get two votes each. If only the vote of the
-    /// stopped leader is missing, neither can win, so both start again without waiting for the timeout. They do so only once: the
-    /// former leader may be running again, and its vote would always come too late if new terms followed each other without a
-    /// pause.
+    /// Repeats an election that began because the leader's process ended, if its votes are split. It is called while the election
+    /// is undecided. Among five voters, two members may both win their pre-votes before they hear of each other, and then get two
+    /// votes each. If only the vote of the stopped leader is missing, neither can win, so both start again without waiting for
+    /// the timeout. They do so only once: the former leader may be running again, and its vote would always come too late if new
+    /// terms followed each other without a pause.
     /// </summary>
     private void RepeatSplitElection()
     {
@@ -66,11 +74,11 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Chooses between two members that both campaign early. All followers notice the leader's end at the same moment, so random
-    /// timeouts do not keep them from splitting the votes. Instead, the one with the less up-to-date log gives up, or the one
-    /// with the lower id if the logs are equal. The other one repeats its pre-vote, because its rival may have ignored the first
-    /// request. Returns false if the rival's request must be ignored. The rule applies only for one election timeout: after that,
-    /// the rival may be an ordinary pre-candidate, which never gives up.
+    /// Chooses between two members that both campaign because the leader's process has ended. All followers notice that end at
+    /// the same moment, so random timeouts do not keep them from splitting the votes. Instead, the one with the less up-to-date
+    /// log gives up, or the one with the lower id if the logs are equal. The other one repeats its pre-vote, because its rival
+    /// may have ignored the first request. Returns false if the rival's request must be ignored. The rule applies only for one
+    /// election timeout: after that, the rival may be an ordinary pre-candidate, which never gives up.
     /// </summary>
     private bool SettleEarlyRivalry(Message request)
     {

@@ -5,7 +5,11 @@ namespace Quorate.Raft;
 /// <summary>Takes proposals: the leader appends them to its log, and a follower forwards them to the leader.</summary>
 public sealed partial class RaftNode
 {
-    /// <summary>Whether a proposal would be appended or forwarded to the leader, rather than dropped.</summary>
+    /// <summary>
+    /// Whether this member knows a leader to forward proposals to, or is itself a leader that is neither handing over nor being
+    /// removed. <see cref="RaftOptions.MaxUncommittedSize"/> or <see cref="RaftOptions.DisableProposalForwarding"/> may still
+    /// drop a proposal.
+    /// </summary>
     public bool TakesProposals => Role == RaftRole.Leader
         ? _transferee == 0 && _progress.ContainsKey(Id) && !IsLeaving
         : _leader != 0;

@@ -5,7 +5,7 @@ namespace Quorate.Raft;
 /// <summary>
 /// Linearizable reads without a log entry (Ongaro's thesis §6.4; spec 08 §13). The leader counts the reads of its term and sends
 /// the count with each round of heartbeats. A member that echoes the count confirms all reads up to it. Counts grow from round to
-/// round, so a late echo of an earlier round cannot confirm a later read (B-20).
+/// round, so a late echo of an earlier round cannot confirm a later read (spec 08, bug B-20).
 /// </summary>
 /// <remarks>
 /// The index that a read receives must cover every entry that was committed before the read began. The leader's commit index
@@ -89,7 +89,8 @@ public sealed partial class RaftNode
             if (request.LogTerm != 0 && request.Commit < _log.Committed && request.From != Id
                 && _progress.TryGetValue(request.From, out Progress? behind))
             {
-                // If an append to the follower was lost, its read would otherwise wait for the next periodic heartbeat.
+                // The follower has sent its commit index, which is below the index of the read. Tell it the new one now: if the
+                // append that carried it was lost, the read would wait for the next periodic heartbeat.
                 SendHeartbeat(request.From, behind, ReadContext());
             }
 
@@ -101,10 +102,10 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether a read needs no round of heartbeats, because this leader and the follower that asks already form a quorum. A read
-    /// is safe once each member of a quorum has been in this term at some moment after the read began, since no later leader can
-    /// then have been elected before the read. The leader is in this term now. A follower that names this term in its request was
-    /// in it when it sent the request.
+    /// Whether a read needs no round of heartbeats, because this leader, alone or with the follower that asks, already forms a
+    /// quorum. A read is safe once each member of a quorum has been in this term at some moment after the read began, since no
+    /// later leader can then have been elected before the read. The leader is in this term now. A follower that names this term
+    /// in its request was in it when it sent the request.
     /// </summary>
     private bool IsConfirmedOnArrival(Message request)
     {

@@ -8,11 +8,13 @@ namespace Quorate.Raft;
 /// term creates only one entry for each index, and a follower accepts entries only if it has the entry before them. A follower
 /// may have further entries from an earlier leader, which the current one will overwrite. So it raises its commit index only as
 /// far as its log is known to match: to the last entry of the append, or to the index in a heartbeat, which the leader has
-/// limited for it. Otherwise it could apply an entry that is never committed.
+/// limited for it. Without that limit, it could apply an entry that is never committed.
 /// </remarks>
 public sealed partial class RaftNode
 {
-    /// <summary>The last append that this member has accepted as a follower: the leader's term, and its last index.</summary>
+    /// <summary>
+    /// The last append that this member has accepted as a follower: the leader's term, and the index at which that append ended.
+    /// </summary>
     private (ulong Term, ulong Index) _acknowledged;
 
     /// <summary>
@@ -23,14 +25,15 @@ public sealed partial class RaftNode
     public Func<Snapshot?> SnapshotSource { get; set; } = () => null;
 
     /// <summary>
-    /// Whether the host can send a snapshot to a member now. It refuses while another one is being sent, or for a while after one
-    /// has failed; the core asks again later. Set by the host.
+    /// Whether the host can send a snapshot to a member now. It may refuse, for example while another one is being sent or after
+    /// one has failed; the core asks again later. Set by the host.
     /// </summary>
     public Func<ulong, bool> MaySendSnapshot { get; set; } = _ => true;
 
     /// <summary>
-    /// The last entry that no member needs from the leader any more; 0 if it is unknown. The leader's host sets it. Heartbeats
-    /// carry it to the followers, in a field that etcd leaves empty and ignores. A wrong value can only cost a snapshot.
+    /// The index up to which no member needs entries from the leader any more, so that hosts can drop them from memory; 0 if it
+    /// is unknown. The leader's host sets it. Heartbeats carry it to the followers, in a field that etcd leaves empty and
+    /// ignores. At worst, a wrong value makes a leader send a snapshot instead of entries.
     /// </summary>
     internal ulong Replicated { get; set; }
 
@@ -175,8 +178,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Whether the entries have consecutive indexes and terms that do not decrease. etcd does not check this, but a log with a
-    /// gap or with decreasing terms could not be repaired (spec 08 §8.2, [rec]).
+    /// Whether the entries have consecutive indexes, and terms that neither decrease nor exceed the message's term. etcd does not
+    /// check this, but a log with a gap or with decreasing terms could not be repaired (spec 08 §8.2, [rec]).
     /// </summary>
     private static bool AreContiguous(Message message)
     {
@@ -195,8 +198,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>
-    /// Finds the last entry, at or before an index, whose term is not above the given term. Stops at an entry whose term is
-    /// unknown (spec 08 §8.3).
+    /// Finds the last entry, at or before an index, whose term is not above the given term. If it reaches an entry whose term is
+    /// unknown because it was compacted, it returns that index with the term 0 (spec 08 §8.3).
     /// </summary>
     private (ulong Index, ulong Term) FindConflict(ulong index, ulong term)
     {

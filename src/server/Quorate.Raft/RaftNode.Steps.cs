@@ -89,8 +89,8 @@ public sealed partial class RaftNode
     {
         if (message.Term == 0)
         {
-            // The message is local, or its type has no term. A vote request without a term cannot be answered; it is dropped
-            // here, where etcd stops (B-44).
+            // The message is local, or its type has no term. A vote request without a term cannot be answered; it is dropped,
+            // whereas etcd crashes on it (spec 08 §23, trap 28).
             return message.Type is not (MessageType.Vote or MessageType.PreVote);
         }
 
@@ -106,8 +106,8 @@ public sealed partial class RaftNode
 
         if (message.Type is MessageType.Heartbeat or MessageType.App && (_options.CheckQuorum || _options.PreVote))
         {
-            // The sender leads an older term. The answer makes it step down, so that a member that advanced its term while it was
-            // isolated can rejoin.
+            // The sender leads an older term. The answer carries this member's term, which makes the sender step down. That lets
+            // this member rejoin if it has advanced its term while it was isolated.
             SendAfter(new Message { Type = MessageType.AppResp, To = message.From });
         }
         else if (message.Type == MessageType.PreVote)
@@ -152,8 +152,8 @@ public sealed partial class RaftNode
         BecomeFollower(message.Term, fromLeader ? message.From : 0);
         if (message.Type == MessageType.Vote && _options.WaitsForSlowVotes)
         {
-            // Only a vote that is granted restarts the timer. Otherwise a candidate that cannot win, and has a shorter timeout,
-            // would keep this member from ever starting an election.
+            // Undo the restart of the election timer by BecomeFollower; only granting the vote restarts it. If every request did,
+            // a candidate that cannot win, and has a shorter timeout, would keep this member from ever starting an election.
             _electionElapsed = elapsed;
         }
 

@@ -16,8 +16,8 @@ namespace Quorate.Raft;
 /// it keeps this invariant instead: nothing that depends on the disk takes effect before the write is durable. Vote requests,
 /// votes and responses to appends are queued with <see cref="SendAfter"/>, and the host sends them only after it has synced
 /// everything that was handed out before them. A member's vote for itself and a leader's copy of its own entries count only from
-/// <see cref="Appended"/> on. Otherwise a member could crash and vote again in the same term, which allows two leaders, or an
-/// entry could be committed although no majority has it on disk.
+/// <see cref="Appended"/> on. Without these rules, a member could crash and vote again in the same term, which allows two
+/// leaders, or an entry could be committed although no majority has it on disk.
 /// </para>
 /// <para>
 /// All other messages leave at once. In particular, a leader sends entries while it is still writing them (Ongaro's thesis
@@ -193,7 +193,10 @@ public sealed partial class RaftNode
     public void ReportSnapshot(ulong member, bool failed) =>
         StepLocal(new Message { Type = MessageType.SnapStatus, From = member, Reject = failed });
 
-    /// <summary>Forgets the current leader, so that this member grants the next vote request.</summary>
+    /// <summary>
+    /// Makes a follower forget its leader, so that it no longer ignores vote requests for that leader's sake. It has no effect
+    /// with <see cref="RaftOptions.LeaseBasedReads"/>.
+    /// </summary>
     public void ForgetLeader() => StepLocal(new Message { Type = MessageType.ForgetLeader });
 
     public bool HasReady =>
@@ -201,7 +204,10 @@ public sealed partial class RaftNode
         || _log.HasCommitted(_options.MaxCommittedSizePerReady)
         || HardState != _handedHardState || _handedSoftState != (Role, _leader);
 
-    /// <summary>Returns all work that is pending, and marks it as handed out.</summary>
+    /// <summary>
+    /// Returns the pending work, and marks it as handed out. Entries to apply beyond
+    /// <see cref="RaftOptions.MaxCommittedSizePerReady"/> stay for a later call.
+    /// </summary>
     public Ready DequeueReady()
     {
         foreach (Progress progress in _withUnsentAppend)
@@ -291,7 +297,8 @@ public sealed partial class RaftNode
 
         if (Role == RaftRole.Leader && _configuration.AutoLeave && _log.Applied >= _pendingConfIndex)
         {
-            // The proposal is dropped during a leadership transfer. It is then repeated when the next entry is applied.
+            // An empty change leaves the joint configuration. If a leadership transfer drops this proposal, it is repeated when
+            // the next entry is applied.
             TryPropose([new Entry(0, 0, EntryType.ConfChangeV2, default)]);
         }
     }
@@ -333,7 +340,7 @@ public sealed partial class RaftNode
     /// <summary>Sends a message without waiting for the disk. Fills in the term if the message type has one.</summary>
     private void Send(Message message) => Add(_messages, message);
 
-    /// <summary>Sends a message once all decisions made so far are durable.</summary>
+    /// <summary>Sends a message once the present term, vote and log entries are durable.</summary>
     private void SendAfter(Message message) => Add(_messagesAfter, message);
 
     private void Add(List<Message> messages, Message message)
@@ -364,7 +371,8 @@ public sealed partial class RaftNode
 
     /// <summary>
     /// What the core remembers about an append until the host acknowledges it. It then counts the responses, which are this
-    /// member's votes for itself, if the term is still the same, and records that the commit index is durable.
+    /// member's votes for itself, if the term is still the same, and records that the commit index is durable if the append was
+    /// synced.
     /// </summary>
     private sealed record SelfResponses(ulong Term, ulong Commit, long SinceTick, IReadOnlyList<Message> Responses);
 

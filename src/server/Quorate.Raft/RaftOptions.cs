@@ -10,8 +10,8 @@ public sealed record RaftOptions
     public required ulong Id { get; init; }
 
     /// <summary>
-    /// The election timeout in ticks: how long a member waits for a message of the leader. Must be greater than
-    /// <see cref="HeartbeatTick"/>.
+    /// The election timeout in ticks: a member campaigns if it has not heard from a leader for a random time between one and two
+    /// such timeouts. Must be greater than <see cref="HeartbeatTick"/>.
     /// </summary>
     public int ElectionTick { get; init; } = 10;
 
@@ -56,23 +56,24 @@ public sealed record RaftOptions
     public bool StepDownOnRemoval { get; init; }
 
     /// <summary>
-    /// Makes a leader transfer its leadership to the most up-to-date voter if its disk has not acknowledged an append for one
-    /// election timeout, while a majority has much faster disks. The other members cannot detect the stalled disk, because the
-    /// leader still sends heartbeats. The option also makes a follower tell its leader when it has nothing to write or apply,
-    /// from which the leader can see that its entries do not arrive.
+    /// Makes a leader transfer its leadership if its disk has not acknowledged an append for one election timeout while a
+    /// majority has much faster disks. One of that majority succeeds it. The other members cannot detect the stalled disk,
+    /// because the leader still sends heartbeats. The option also makes a follower tell its leader when it has nothing to write
+    /// or apply, from which the leader can see that its entries do not arrive.
     /// </summary>
     public bool HandsOverWhenStalled { get; init; }
 
     /// <summary>
     /// Makes elections wait for slow disks: the election timer stands still while this member's vote is being written, and the
-    /// timeout grows with the time that votes have taken. Otherwise no election succeeds if a sync takes longer than the timeout.
+    /// timeout grows with the time that votes have taken. Without this option, no election succeeds if a sync takes longer than
+    /// the timeout.
     /// </summary>
     public bool WaitsForSlowVotes { get; init; }
 
     /// <summary>
     /// Makes a leader append nothing after the entry that removes it. Until the other members know that the removal is committed,
-    /// they may need its vote, and a member votes only for candidates whose log is at least as long as its own. With further
-    /// entries, its log would be too long for that.
+    /// they may need the removed leader's vote, and a member votes only for candidates whose log is at least as up to date as its
+    /// own. With further entries, the removed leader could refuse them all.
     /// </summary>
     public bool StopsAtOwnRemoval { get; init; }
 

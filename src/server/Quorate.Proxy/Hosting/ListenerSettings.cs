@@ -52,7 +52,8 @@ internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyLi
     }
 
     /// <summary>
-    /// Replaces the host name in a listen URL by its IP address. Unlike a member, the proxy may be told to listen on a name.
+    /// Replaces the host name in a listen URL by its IP address, unless the name is "localhost". Unlike a member, the proxy may
+    /// be told to listen on any name.
     /// </summary>
     private static EtcdUrl Resolve(EtcdUrl url)
     {

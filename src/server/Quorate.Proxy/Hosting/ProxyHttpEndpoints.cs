@@ -13,8 +13,8 @@ using Endpoint = Quorate.Client.Connections.Endpoint;
 namespace Quorate.Proxy.Hosting;
 
 /// <summary>
-/// The proxy's HTTP pages: /metrics and /health concern the members, /proxy/metrics and /proxy/health the proxy itself
-/// (spec 06 §19).
+/// The proxy's HTTP pages: /metrics forwards a member's metrics, and /proxy/metrics has the proxy's own. /health and
+/// /proxy/health both read a key from the members, the latter within the proxy's --namespace (spec 06 §19).
 /// </summary>
 internal sealed class ProxyHttpEndpoints : IDisposable
 {
@@ -47,7 +47,7 @@ internal sealed class ProxyHttpEndpoints : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>Returns the metrics of the first member that answers.</summary>
+    /// <summary>Responds with the metrics of the first member that answers, or with status 500 if none does.</summary>
     private async Task ForwardMetricsAsync(HttpContext context)
     {
         string failure = "no endpoints";
@@ -92,8 +92,8 @@ internal sealed class ProxyHttpEndpoints : IDisposable
     }
 
     /// <summary>
-    /// Reports whether a linearizable read works. A refusal for lack of a user or a permission counts too, because members
-    /// check those after the quorum has confirmed the read.
+    /// Reports whether a linearizable read works. A refusal for lack of a user or a permission also counts as healthy, because
+    /// members check users and permissions only after the quorum has confirmed the read.
     /// </summary>
     private static async Task WriteHealthAsync(HttpContext context, EtcdClient client)
     {
@@ -111,7 +111,7 @@ internal sealed class ProxyHttpEndpoints : IDisposable
         }
         catch (EtcdException)
         {
-            // The cluster has answered, so it is healthy.
+            // The read was refused only for lack of a user or a permission, so the cluster is healthy.
         }
         catch (OperationCanceledException)
         {

@@ -21,10 +21,12 @@ using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Hosting;
 
-/// <summary>The running proxy: its listeners, its client for the members, and its registration.</summary>
+/// <summary>
+/// The running gRPC proxy: its listeners, its clients for the members, and the registration of its address in the cluster.
+/// </summary>
 internal sealed class ProxyServer : IAsyncDisposable
 {
-    /// <summary>The largest request that etcd's proxy accepts, in bytes. This proxy never has a lower limit.</summary>
+    /// <summary>The largest request that etcd's proxy accepts, in bytes. This proxy accepts at least as much.</summary>
     private const int UsualRequestBytes = 4 * 1024 * 1024;
 
     private const int MaxRequestBytes = 1 << 30;
@@ -53,11 +55,12 @@ internal sealed class ProxyServer : IAsyncDisposable
         _renewing = members.CreateClient(StreamWindows.Narrow);
         _wide = members.CreateClient(StreamWindows.Wide);
 
-        // The proxy must accept any request that it may forward to a member. If --max-send-bytes sets no limit, the memory budget
-        // is the effective one.
+        // The proxy must accept any request that it may forward to a member. If --max-send-bytes sets no limit, requests may have
+        // up to 1 GiB, as far as the memory budget has room for them.
         _maxRequestBytes = Math.Clamp(members.Options.MaxSendBytes ?? MaxRequestBytes, UsualRequestBytes, MaxRequestBytes);
 
-        // Unlike a member, the proxy holds no keys and no Raft log, so calls may use half of the heap instead of a third.
+        // The default budget is a third of the heap. Unlike a member, the proxy holds no keys and no Raft log, so it takes one
+        // and a half times as much. The budget must also have room for four requests of the maximum size.
         _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)))
         {
             Supervisor = Supervisor.ForProcess(log),
@@ -117,14 +120,16 @@ internal sealed class ProxyServer : IAsyncDisposable
         }
     }
 
-    /// <summary>Removes the registration, stops the listeners, and disconnects from the members.</summary>
+    /// <summary>
+    /// Removes the proxy's registration from the cluster, stops the listeners, and disconnects from the members.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         await _closing.CancelAsync().ConfigureAwait(false);
         await _registering.ConfigureAwait(false);
         foreach (WebApplication application in _applications)
         {
-            // Do not wait for open calls, because watches never end by themselves.
+            // The cancelled token makes the stop not wait for open calls, because watches never end by themselves.
             await ((IHost)application).StopAsync(new CancellationToken(canceled: true))
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await application.DisposeAsync().ConfigureAwait(false);

@@ -21,8 +21,8 @@ internal sealed class TerminationSignal : IDisposable
     public CancellationToken Token => _ending.Token;
 
     /// <summary>
-    /// The exit code for the received signal, by the convention of shells: 128 plus its number. On Windows it is 0, because any
-    /// other code marks a stopped service as failed.
+    /// The exit code for the received signal, by the convention of shells: 143 for SIGTERM, and 130, the code of SIGINT, for any
+    /// other. It is 0 before a signal. On Windows it stays 0, because any other code marks a stopped service as failed.
     /// </summary>
     public int ExitCode { get; private set; }
 

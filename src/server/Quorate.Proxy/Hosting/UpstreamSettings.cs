@@ -32,7 +32,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
         });
     }
 
-    /// <param name="window">One of the <see cref="StreamWindows"/>.</param>
+    /// <param name="window">The initial HTTP/2 window of each stream in bytes: one of the <see cref="StreamWindows"/>.</param>
     public EtcdClient CreateClient(int window) => new(Options with
     {
         WrapHandler = handler => new ResponseBudgetHandler(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),

@@ -18,8 +18,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     Supervisor supervisor) : Lease.LeaseBase
 {
     /// <summary>
-    /// The number of streams to members over which one user's renewals are spread, by lease id. Go etcd processes the renewals of
-    /// a stream one at a time, so several streams are faster.
+    /// The number of streams to members over which the renewals of clients with the same auth token are spread, by lease id. Go
+    /// etcd processes the renewals of a stream one at a time, so several streams are faster.
     /// </summary>
     private const int Streams = 16;
 
@@ -42,7 +42,8 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
         }
         finally
         {
-            // The lease's keys were deleted, and only the members know which ones.
+            // Even a failed call may have deleted the lease's keys. Only the members know which keys those are, so drop all
+            // cached reads.
             cache.Clear();
         }
     }

@@ -9,8 +9,8 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Proxy.Leases;
 
 /// <summary>
-/// Renews leases for clients of the same user, over one stream to a member. The stream is opened with the first renewal, and
-/// again at another member after a failure. It is closed after a minute without renewals.
+/// Renews leases for clients with the same auth token, over one stream to a member. The stream is opened with the first renewal,
+/// and again at another member after a failure. It is closed after a minute without renewals.
 /// </summary>
 internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervisor supervisor, Action<RenewalStream> ended)
 {
@@ -39,10 +39,11 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
 
     /// <summary>Renews a lease.</summary>
     /// <remarks>
-    /// A response tells a client that its lease was renewed after it asked. So it may only get the response to a renewal that the
-    /// proxy sent after the client's request arrived. An earlier renewal would promise time that the lease does not have, or
-    /// confirm a lease that was revoked since. A caller that finds a renewal in flight therefore waits for it to finish, and then
-    /// shares the next one with all others that have waited. This also keeps many clients of one lease from flooding the stream.
+    /// A response tells a client that its lease was renewed after it asked. So the client may only get the response to a renewal
+    /// that the proxy sent after the client's request arrived. An earlier renewal would promise time that the lease does not
+    /// have, or confirm a lease that was revoked since. A caller that finds a renewal in flight therefore waits for it to finish,
+    /// and then shares the next one with all others that have waited. This also keeps many clients of one lease from flooding the
+    /// stream.
     /// </remarks>
     /// <exception cref="RpcException">The member refused the renewal, or no member answered.</exception>
     public async Task<LeaseKeepAliveResponse> RenewAsync(long id, CancellationToken cancellation)
@@ -59,7 +60,8 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
                 && (error is TimeoutException or RpcException { StatusCode: StatusCode.Unavailable }
                     || (error is RpcException refusal && refusal.Is(ErrorTraits.TurnedAway))))
             {
-                // Try another member. Renewing a lease twice is harmless.
+                // Try again on a new stream, with a pause once there were two attempts for each endpoint. Renewing a lease twice
+                // is harmless.
                 if (attempt >= usualAttempts)
                 {
                     await Task.Delay(s_pause, cancellation).ConfigureAwait(false);
@@ -108,7 +110,8 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
             }
             catch (TimeoutException)
             {
-                // The stream is stuck. End it, so that all waiting renewals are repeated at another member.
+                // The member is silent, or has ignored this renewal for too long. End the stream, so that all waiting renewals
+                // are repeated at another member.
                 if (_stream is { } stuck)
                 {
                     Fail(stuck, new RpcException(new Status(StatusCode.Unavailable, "no response in time")));
@@ -181,7 +184,8 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
         }
         catch (TimeoutException)
         {
-            // There were no renewals for a minute.
+            // No response has arrived for a minute. A caller that waited for one would have ended the stream sooner, so the
+            // stream is merely unused.
             Fail(stream, new RpcException(new Status(StatusCode.Unavailable, "the stream was idle")), isMembersFault: false);
         }
         catch (RpcException error)

@@ -14,7 +14,10 @@ internal sealed class Registration(EtcdClient client, string address, string pre
 
     private static string HostName => Environment.MachineName;
 
-    /// <summary>Registers the proxy, and registers it again whenever the lease is lost, until cancelled.</summary>
+    /// <summary>
+    /// Registers the proxy, and registers it again whenever the lease is lost, until cancelled. Returns at once if no key prefix
+    /// for registrations is configured.
+    /// </summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
         while (prefix.Length > 0 && !cancellation.IsCancellationRequested)
@@ -42,7 +45,10 @@ internal sealed class Registration(EtcdClient client, string address, string pre
         }
     }
 
-    /// <summary>Returns the names and addresses of all registered proxies. Without a prefix, returns only this proxy.</summary>
+    /// <summary>
+    /// Returns the names and addresses of all registered proxies. If no key prefix for registrations is configured, returns only
+    /// this proxy.
+    /// </summary>
     public async Task<IReadOnlyList<(string Name, string Url)>> ListAsync(CancellationToken cancellation)
     {
         if (prefix.Length == 0)

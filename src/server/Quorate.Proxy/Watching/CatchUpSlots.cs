@@ -2,7 +2,8 @@ namespace Quorate.Proxy.Watching;
 
 /// <summary>
 /// Limits how many watchers at a time have a stream of their own to a member, which each needs until it can join a shared watch.
-/// After a restart of the proxy, all watchers would otherwise need their 25 KiB at once. It is thread-safe.
+/// After a restart of the proxy, all watchers would otherwise open such a stream at once, and each takes about 25 KiB. It is
+/// thread-safe.
 /// </summary>
 internal sealed class CatchUpSlots(int count, TimeProvider time)
 {
@@ -32,8 +33,9 @@ internal sealed class CatchUpSlots(int count, TimeProvider time)
         private bool _isReleased;
 
         /// <summary>
-        /// Starts the timer that frees the slot after <see cref="MaxHold"/>. It does not run before the first response, because
-        /// while the member is silent, opening more streams to it would help nobody.
+        /// Starts the timer that frees the slot after <see cref="MaxHold"/>. A watcher calls this for each response of the
+        /// member, and only the first call counts. The timer does not run before that, because while the member is silent,
+        /// opening more streams to it would help nobody.
         /// </summary>
         public void NoteResponse() => _expiry ??= time.CreateTimer(_ => Dispose(), null, MaxHold, Timeout.InfiniteTimeSpan);
 

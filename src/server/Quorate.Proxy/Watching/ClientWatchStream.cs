@@ -18,10 +18,15 @@ namespace Quorate.Proxy.Watching;
 internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared, Metadata headers, string caller, Account account)
     : IDisposable
 {
-    /// <summary>The maximum size of the responses that wait for a slow client, in bytes.</summary>
+    /// <summary>
+    /// The maximum size of the responses that wait for a slow client, in bytes. A single response may be larger.
+    /// </summary>
     private const long QueueBytes = 4 * 1024 * 1024;
 
-    /// <summary>The stream stops reading requests while this many of them have no answer in the queue yet.</summary>
+    /// <summary>
+    /// The maximum number of requests to create a watch or to report progress whose answers are not queued yet. At a further such
+    /// request, the stream stops reading until one is answered.
+    /// </summary>
     private const int MaxUnanswered = 32;
 
     /// <summary>
@@ -40,8 +45,9 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     public WatchResponseQueue Answers => field ??= new WatchResponseQueue(QueueBytes, account, () => _evicted.TrySetResult());
 
     /// <summary>
-    /// Guards the set of watchers, and the revisions of those that share a watch. A progress notice is chosen and queued under
-    /// this lock, so no event can be queued in between and make its revision outdated.
+    /// Guards the set of watchers and, for those that share a watch, <see cref="Watcher.Reached"/> and
+    /// <see cref="Watcher.Reported"/>. A progress notice is chosen and queued under this lock, so no event can be queued in
+    /// between and make its revision outdated.
     /// </summary>
     public Lock Delivery { get; } = new();
 
@@ -52,7 +58,10 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     /// <summary>The client's headers that are forwarded to the members.</summary>
     public Metadata Headers => headers;
 
-    /// <summary>Identifies the client's user, because only watchers with the same permissions can share a watch.</summary>
+    /// <summary>
+    /// The client's auth token; empty if it has none. Only watchers with the same token share a watch, because they must have the
+    /// same permissions.
+    /// </summary>
     public string Caller => caller;
 
     /// <summary>Ends the stream with a status after which the client authenticates again and resumes its watches.</summary>
@@ -77,7 +86,8 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
                 resumable?.BreakOff();
             }
 
-            // The budget has evicted the queue. Use UNAVAILABLE, because clients resume their watches after that code.
+            // The writing task ends only with an exception, so the memory budget must have evicted the queue. Use UNAVAILABLE,
+            // because clients resume their watches after that code.
             throw new RpcException(new Status(StatusCode.Unavailable, MemoryBudget.ShortageText));
         }
         catch (Exception error) when (error is OperationCanceledException or IOException)
@@ -100,7 +110,10 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     /// </summary>
     public void CountAnswer() => _unanswered.Reader.TryRead(out _);
 
-    /// <summary>Called before a watcher queues its last response, so that the stream removes the watcher.</summary>
+    /// <summary>
+    /// Makes the stream remove a watcher when the client's next request arrives. The watcher calls this before it queues its last
+    /// response, so its id is free again for any request that follows that response.
+    /// </summary>
     public void NoteEnd(Watcher watcher) => _ended.Enqueue(watcher);
 
     public void Dispose()
@@ -260,8 +273,8 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     }
 
     /// <summary>
-    /// Sends a progress notification for one watcher. It sends none if the watcher is still catching up on its own watch, or if
-    /// the member does not answer in time.
+    /// Sends a progress notification for one watcher. It sends none if the watcher has not joined a shared watch because it is
+    /// still catching up, if the member does not answer in time, or if the notice would be older than what the client has.
     /// </summary>
     private async Task SendProgressAsync(Watcher watcher, CancellationToken cancellation)
     {
@@ -279,8 +292,8 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     }
 
     /// <summary>
-    /// Sends the revision up to which all watchers of the stream have received their events. Sends nothing if one of them still
-    /// catches up (spec 02 §7.5).
+    /// Sends the revision up to which all watchers of the stream have received their events. Sends nothing if one of them has not
+    /// joined a shared watch because it is still catching up (spec 02 §7.5), or if a member does not answer in time.
     /// </summary>
     private async Task SendProgressAsync(Watcher[] watchers, CancellationToken cancellation)
     {

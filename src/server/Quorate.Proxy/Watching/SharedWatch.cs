@@ -37,7 +37,10 @@ internal sealed class SharedWatch
     private readonly Action<SharedWatch> _ended;
     private TaskCompletionSource<ResponseHeader> _progress = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes with the member's response to the latest progress request; null before the first request.</summary>
+    /// <summary>
+    /// Completes with the header of the first response without events that arrives after the latest progress request; null before
+    /// the first request.
+    /// </summary>
     private Task<ResponseHeader>? _asked;
     private long _requests;
     private long _delivered;
@@ -45,7 +48,10 @@ internal sealed class SharedWatch
     private bool _hasEnded;
 
     /// <param name="request">The request, including the start revision.</param>
-    /// <param name="first">The stream of the first watcher. The watch uses its token and its account.</param>
+    /// <param name="first">
+    /// The client stream of the first watcher. The shared watch uses that stream's auth token, and charges its memory to that
+    /// stream's account.
+    /// </param>
     public SharedWatch(ClientWatchStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
         Action<SharedWatch> ended)
     {
@@ -68,7 +74,7 @@ internal sealed class SharedWatch
 
     /// <summary>
     /// Adds a watcher if it has missed no event, that is, if it has received everything that this watch has already delivered.
-    /// Otherwise returns false.
+    /// Returns false if the watcher has missed one, or if this watch has ended.
     /// </summary>
     public bool TryAdd(Watcher watcher)
     {
@@ -108,9 +114,9 @@ internal sealed class SharedWatch
     }
 
     /// <summary>
-    /// Asks the member up to which revision all events were delivered. Returns null if it does not answer in time. A caller that
-    /// finds a request in flight does not use its response, which may be older than the caller's question. It waits, and shares
-    /// the next request with the others that have waited.
+    /// Asks the member up to which revision all events were delivered. Returns a header with that revision, or null after a
+    /// timeout or cancellation. A caller that finds a request in flight does not use its response, whose revision may be from
+    /// before this call. The caller waits, and shares the next request with the others that have waited.
     /// </summary>
     public async Task<ResponseHeader?> ProgressAsync(CancellationToken cancellation)
     {
@@ -134,8 +140,8 @@ internal sealed class SharedWatch
                 await ((Task)progress).WaitAsync(Endpoint.Patience, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-                // If the member has been silent, check its health now. The proxy's client cannot see that the member hangs, and
-                // HTTP/2's pings would take twice as long to find out.
+                // If the member has been silent, check its health now. To the client library, a watch at a member that hangs
+                // looks like one without changes, and HTTP/2's pings would take twice as long to find the hang.
                 _reader.Endpoint?.CheckIfQuiet();
             }
 

@@ -5,7 +5,7 @@ using Quorate.Proxy.Metrics;
 
 namespace Quorate.Proxy.Watching;
 
-/// <summary>The shared watches, by user and by request. It is thread-safe.</summary>
+/// <summary>The shared watches, by the client's auth token and by request. It is thread-safe.</summary>
 internal sealed class SharedWatches(ProxyMetrics metrics)
 {
     private readonly Lock _lock = new();
@@ -18,14 +18,15 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
     /// <summary>
-    /// Returns the key under which watchers can share a watch: the user, and the parts of the request that must be equal.
+    /// Returns the key under which watchers can share a watch: the client's auth token, and the parts of the request that must be
+    /// equal.
     /// </summary>
     public static (string, ByteString) KeyOf(string caller, WatchCreateRequest request) =>
         (caller, Comparable(request).ToByteString());
 
     /// <summary>
-    /// Adds a watcher that is up to date to the shared watch of its range, which is created if necessary. Returns null if that
-    /// watch has already delivered events that the watcher lacks.
+    /// Adds a watcher that is up to date to the shared watch of its range, which is created if necessary. Returns that shared
+    /// watch, or null if it has just ended or has already delivered events that the watcher lacks.
     /// </summary>
     public SharedWatch? TryJoin(Watcher watcher, ClientWatchStream stream, WatchCreateRequest wanted)
     {
@@ -43,7 +44,10 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
         }
     }
 
-    /// <summary>Returns a copy of the request without the fields in which watchers that share a watch may differ.</summary>
+    /// <summary>
+    /// Returns a copy of the request with fixed values in the fields in which watchers that share a watch may differ. It always
+    /// asks for progress notifications, because some of those watchers may want them.
+    /// </summary>
     public static WatchCreateRequest Comparable(WatchCreateRequest request)
     {
         WatchCreateRequest comparable = request.Clone();

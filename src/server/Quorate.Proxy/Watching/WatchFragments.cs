@@ -6,7 +6,10 @@ namespace Quorate.Proxy.Watching;
 /// <summary>Splits a watch response that is too large for one message, if the client supports that (spec 02 §7.3).</summary>
 internal static class WatchFragments
 {
-    /// <summary>The maximum size of a message in bytes: etcd's default limit for requests (1.5 MiB) plus 0.5 MiB.</summary>
+    /// <summary>
+    /// The size in bytes at which a response is split: etcd's default limit for requests (1.5 MiB) plus 0.5 MiB. A single event
+    /// is never split, so it may exceed this.
+    /// </summary>
     private const int Limit = 2 * 1024 * 1024;
 
     public static IEnumerable<WatchResponse> Of(WatchResponse response)

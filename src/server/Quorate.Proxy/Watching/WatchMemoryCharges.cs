@@ -28,8 +28,8 @@ internal sealed class WatchMemoryCharges
         {
             if (!_ranges.TryGetValue(key, out (Reservation Memory, int Watchers) range))
             {
-                // Leave twice the usual headroom. Responses also leave that headroom free, so with only the usual one, ranges
-                // could fill the budget until no response fits.
+                // Leave twice as much of the budget free as a new stream usually must. Responses must leave the usual amount free
+                // too, so with only that amount, the charges for ranges could fill the budget until no response fits.
                 range.Memory = account.Reserve(evict: null);
                 if (!range.Memory.TryAdd(Size, 2 * account.Budget.StreamHeadroom))
                 {

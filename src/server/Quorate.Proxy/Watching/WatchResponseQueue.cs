@@ -5,12 +5,12 @@ using Quorate.Protocol;
 namespace Quorate.Proxy.Watching;
 
 /// <summary>
-/// The queue of watch responses for one client, in order. Its memory counts in the budget. An empty queue accepts one response
-/// even above its capacity. Further ones are accepted only within the capacity, and while the budget has memory to spare. It is
-/// thread-safe.
+/// The queue of watch responses for one client, in order. It accepts only what it can charge to the memory budget. An empty queue
+/// accepts one response even above its capacity. Further ones are accepted only within the capacity, and while the budget has
+/// memory to spare. It is thread-safe.
 /// </summary>
 /// <param name="capacity">The maximum size of the queued responses in bytes.</param>
-/// <param name="evict">Ends the stream, because the budget has taken the memory back.</param>
+/// <param name="evict">Called to end the client's stream when the memory budget takes the queue's memory back.</param>
 internal sealed class WatchResponseQueue(long capacity, Account account, Action evict) : IDisposable
 {
     /// <summary>The approximate memory in bytes that a response or an event takes beyond its encoded size.</summary>
@@ -30,7 +30,8 @@ internal sealed class WatchResponseQueue(long capacity, Account account, Action 
     private bool _isDisposed;
 
     /// <summary>
-    /// Whether a response is being written to the client, so that the client may have received only a part of it.
+    /// Whether the writing of a response to the client has begun and has not succeeded, so that the client may have received only
+    /// a part of it.
     /// </summary>
     public bool IsSending { get; private set; }
 

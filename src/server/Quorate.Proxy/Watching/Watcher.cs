@@ -9,7 +9,8 @@ namespace Quorate.Proxy.Watching;
 /// <summary>
 /// One watcher of a client. It starts with its own watch at a member, which checks the permissions and delivers the older events.
 /// Once it is up to date, it joins the shared watch of its range. If the client reads too slowly for the shared watch, the
-/// watcher leaves it and catches up with its own watch again. If memory is short, it closes that and tries again later.
+/// watcher leaves it and catches up with its own watch again. If memory is short, it closes its own watch and opens it again
+/// later.
 /// </summary>
 internal sealed class Watcher
 {
@@ -31,8 +32,9 @@ internal sealed class Watcher
 
     /// <param name="turn">Completes when all earlier watchers of the stream are <see cref="Answered"/>.</param>
     /// <param name="slot">
-    /// The slot for this watcher's first own watch. The stream takes the slots in the order of the requests. Otherwise later
-    /// watchers could hold all slots while they wait for the confirmation of an earlier one that has none.
+    /// The permission to open this watcher's first own watch at a member. The stream takes these slots in the order of the
+    /// requests. In any other order, later watchers could hold all slots while they wait for the confirmation of an earlier one
+    /// that has none.
     /// </param>
     public Watcher(ClientWatchStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CatchUpSlots.Slot slot, CancellationToken cancellation)
@@ -46,34 +48,40 @@ internal sealed class Watcher
 
     public long Id { get; }
 
-    /// <summary>Completes when the watcher has queued its last response.</summary>
+    /// <summary>Completes when the watcher has ended and queues no further responses.</summary>
     public Task Running { get; }
 
     /// <summary>Completes when the watcher has queued its confirmation or refusal, or has ended without one.</summary>
     public Task Answered => _answered.Task;
 
-    /// <summary>Whether the confirmation is queued.</summary>
+    /// <summary>
+    /// Whether the response that confirms the watch has been queued for the client. It stays true from then on.
+    /// </summary>
     public bool IsCreated { get; private set; }
 
     public WatchCreateRequest Request => _request;
 
     /// <summary>
-    /// The first revision whose events were not delivered yet. Only one side changes it at a time: the watcher itself, or the
-    /// shared watch while the watcher belongs to it.
+    /// The first revision whose events are not queued for the client yet; 0 while a watch without a start revision is
+    /// unconfirmed. Only one side changes it at a time: the watcher itself, or the shared watch while the watcher belongs to it.
     /// </summary>
     public long Next { get; private set; }
 
     /// <summary>
-    /// The revision up to which all events of this watcher are known to be in the client's queue, from the responses of members.
+    /// The revision up to which all events of this watcher have been queued for the client, as far as the responses of members
+    /// prove it; 0 before the first such response.
     /// </summary>
     public long Reached { get; private set; }
 
     /// <summary>
-    /// The revision after which the client would resume: that of its last event or notice, or else the one before its start.
+    /// The revision after which the client would resume: that of the last event or progress notice queued for it. Before those,
+    /// it is the revision before the start revision, or the revision of the confirmation if the request named no start.
     /// </summary>
     public long Reported { get; set; }
 
-    /// <summary>The shared watch to which the watcher belongs; null while it uses its own.</summary>
+    /// <summary>
+    /// The shared watch that the watcher has joined; null while it catches up on its own. It is not reset when the watcher ends.
+    /// </summary>
     public SharedWatch? Joined { get; private set; }
 
     /// <summary>
@@ -81,7 +89,10 @@ internal sealed class Watcher
     /// </summary>
     public TaskCompletionSource Left { get; set; } = new();
 
-    /// <summary>Returns the approximate memory of a watcher in bytes. Its keys are also in the requests to the member.</summary>
+    /// <summary>
+    /// Returns the approximate memory of a watcher in bytes. The request counts three times, because its keys are also in the
+    /// copies of it that are made for the member.
+    /// </summary>
     public static long SizeOf(WatchCreateRequest request) => 1024 + (3L * request.CalculateSize());
 
     /// <summary>Delivers a response of the shared watch. Returns false if the client's queue has no room for it.</summary>
@@ -133,7 +144,7 @@ internal sealed class Watcher
         }
         catch (OperationCanceledException)
         {
-            // The client has cancelled the watch or disconnected.
+            // The client has cancelled the watch, or its stream has ended.
         }
         catch (Exception error)
         {
@@ -176,8 +187,8 @@ internal sealed class Watcher
                 }
                 catch (OperationCanceledException) when (memory.WasEvicted)
                 {
-                    // The budget has cancelled the watch at the member. Nothing is lost, because the next one starts at the first
-                    // revision that was not queued.
+                    // The memory budget has cancelled the watch at the member to free memory. Nothing is lost, because the next
+                    // watch starts at the first revision that was not queued.
                 }
             }
 
@@ -227,7 +238,8 @@ internal sealed class Watcher
 
                     if (request.StartRevision != 0)
                     {
-                        // Wait for the first response: only that shows whether the start revision was compacted.
+                        // Do not join the shared watch yet: only the response after the confirmation shows whether the start
+                        // revision was compacted.
                         continue;
                     }
                 }
@@ -324,20 +336,22 @@ internal sealed class Watcher
         }
         catch (OperationCanceledException)
         {
-            // The watcher has joined the shared watch or has ended.
+            // The watcher is closing its own watch, so it needs no more reports.
         }
     }
 
     /// <summary>
     /// Builds the response for this watcher's client, with the events that it does not have yet. Returns null if there are none,
-    /// unless the response is a periodic progress notification that the client has asked for.
+    /// unless the response is a periodic progress notification and the client has asked for those. An answer to a progress
+    /// request, which has the watch id -1, is not passed on.
     /// </summary>
     private WatchResponse? Select(WatchResponse response)
     {
         const long AskedFor = -1;
         List<Event> events = [.. response.Events.Where(change => change.Kv.ModRevision >= Next)];
 
-        // After a move to a member that lags, a notice can be older than what the client already has.
+        // After the watch has moved to a member that lags, a progress notice can be older than the last revision reported to the
+        // client. Such a notice is dropped.
         bool isProgress = response.Events.Count == 0 && response.WatchId != AskedFor && _request.ProgressNotify
             && response.Header.Revision >= Reported;
         return events.Count == 0 && !isProgress ? null

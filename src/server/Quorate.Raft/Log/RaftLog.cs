@@ -21,7 +21,8 @@ public sealed class RaftLog
     private readonly Queue<OutstandingAppend> _outstanding = [];
 
     /// <summary>
-    /// Indexes of configuration changes in ascending order. A change is removed once a commit index that covers it is durable.
+    /// Indexes of configuration changes in ascending order. A change is removed once a commit index that covers it is durable, or
+    /// when its entry is overwritten or replaced by a received snapshot.
     /// </summary>
     private readonly List<ulong> _changes = [];
 
@@ -64,16 +65,19 @@ public sealed class RaftLog
 
     public ulong LastTerm => _entries.Count > 0 ? _entries[^1].Term : CompactedTerm;
 
-    /// <summary>The last entry whose write to disk the host has acknowledged.</summary>
+    /// <summary>
+    /// The index up to which the present entries are on disk. It falls when entries are overwritten. A received snapshot sets it
+    /// to the snapshot's index at once, although the <see cref="PendingSnapshot"/> is not written yet.
+    /// </summary>
     public ulong Durable { get; private set; }
 
     public ulong Committed { get; private set; }
 
     /// <summary>
-    /// The last entry that this member may apply and may report to other members as committed. It lags behind
-    /// <see cref="Committed"/> while the commit of a configuration change is not yet durable here. Reason: a removed member shuts
-    /// down as soon as it learns of its removal. If this member then crashed and restarted with the old configuration, it would
-    /// wait forever for the vote of the removed member.
+    /// The commit index that this member acts on: no entry beyond it is applied, and a leader tells its followers no higher one.
+    /// It lags behind <see cref="Committed"/> while the commit of a configuration change is not yet durable here. Reason: a
+    /// removed member shuts down as soon as it learns of its removal. If this member then crashed and restarted with the old
+    /// configuration, it would wait forever for the vote of the removed member.
     /// </summary>
     public ulong Settled => IsCommitToBeSynced ? _changes[0] - 1 : Committed;
 
@@ -83,7 +87,7 @@ public sealed class RaftLog
     /// <summary>The last entry that may be applied: it is committed, and durable on this member.</summary>
     private ulong Applicable => Math.Min(Settled, Durable);
 
-    /// <summary>The last entry handed to the host for applying.</summary>
+    /// <summary>The index of the last entry that the host was given to apply, by itself or as part of a snapshot.</summary>
     public ulong Applying { get; private set; }
 
     /// <summary>The last entry that the host has reported as applied.</summary>
@@ -115,9 +119,9 @@ public sealed class RaftLog
     public bool IsUpToDate(ulong index, ulong term) => term > LastTerm || (term == LastTerm && index >= LastIndex);
 
     /// <summary>
-    /// Returns the entries from one index to another, up to <paramref name="maxSize"/> bytes in encoded form, but at least one
-    /// entry if the range is not empty. Callers must not change the array: the last result is cached, because the disk and all
-    /// members usually need the same entries.
+    /// Returns the entries from one index to another, both inclusive, up to <paramref name="maxSize"/> bytes in encoded form, but
+    /// at least one entry if the range is not empty. Callers must not change the array: the last result is cached, because the
+    /// disk and all members usually need the same entries.
     /// </summary>
     public Entry[] Slice(ulong from, ulong through, ulong maxSize)
     {
@@ -212,7 +216,10 @@ public sealed class RaftLog
             LogLacksEntries = true,
         };
 
-    /// <summary>Records that a commit index is durable. Returns true if it covers a configuration change.</summary>
+    /// <summary>
+    /// Records that a commit index is durable. Returns true if it covers a configuration change that no durable commit index
+    /// covered before.
+    /// </summary>
     public bool CommitIsDurable(ulong index)
     {
         int settled = _changes.FindIndex(change => change > index);
@@ -233,7 +240,8 @@ public sealed class RaftLog
         CompactedIndex = snapshot.Metadata.Index;
         CompactedTerm = snapshot.Metadata.Term;
         Committed = snapshot.Metadata.Index;
-        // The outstanding appends are obsolete. The snapshot becomes the start of the durable log as soon as it is written.
+        // No entry is left to write, and the durable log will begin with the snapshot. Nothing is handed out for applying until
+        // the snapshot is written.
         Durable = _handedOut = snapshot.Metadata.Index;
         PendingSnapshot = snapshot;
         PendingSnapshotHandedOut = false;
@@ -280,15 +288,15 @@ public sealed class RaftLog
 
     /// <summary>
     /// Whether there are entries to hand out for applying, and fewer than <paramref name="maxApplying"/> encoded bytes are being
-    /// applied.
+    /// applied. It is false while a received snapshot is not yet durable.
     /// </summary>
     public bool HasCommitted(ulong maxApplying) =>
         PendingSnapshot is null && Applying < Applicable
         && (_applyingBytes < maxApplying || _applyingBytes == 0);
 
     /// <summary>
-    /// Returns the next entries to apply, so that at most <paramref name="maxApplying"/> encoded bytes are being applied; a
-    /// single larger entry is allowed.
+    /// Returns the next entries to apply, so that at most <paramref name="maxApplying"/> encoded bytes are being applied. If any
+    /// room is left, it returns at least one entry, even one that exceeds the limit.
     /// </summary>
     public Entry[] DequeueCommitted(ulong maxApplying)
     {
@@ -308,7 +316,8 @@ public sealed class RaftLog
     }
 
     /// <summary>
-    /// Records that the host has applied all entries up to an index. Returns the size of their payload in bytes.
+    /// Records that the host has applied all entries up to an index. Returns the payload of the entries that were not reported
+    /// before, in bytes.
     /// </summary>
     public ulong AppliedTo(ulong index)
     {
@@ -347,8 +356,8 @@ public sealed class RaftLog
     }
 
     /// <summary>
-    /// Returns the first index, at most <see cref="Applied"/>, after which the entries use no more than <paramref name="bytes"/>
-    /// bytes of memory.
+    /// Returns the lowest index after which the entries use no more than <paramref name="bytes"/> bytes of memory. It stops at
+    /// <see cref="Applied"/> even if more remain, because unapplied entries must not be dropped.
     /// </summary>
     public ulong FindCompaction(long bytes)
     {
@@ -402,8 +411,8 @@ public sealed class RaftLog
     private void ClearSlice() => (_sliceFrom, _slice) = (0, []);
 
     /// <summary>
-    /// Limits the outstanding appends: their acknowledgements no longer make entries above an index durable, because those were
-    /// removed.
+    /// Keeps the acknowledgements of appends that are still being written from marking any entry above an index as durable. The
+    /// entries that these appends have there were removed, and others may take their indexes.
     /// </summary>
     private void LimitOutstanding(ulong above)
     {

@@ -2,7 +2,10 @@ using System.ComponentModel;
 
 namespace Quorate.Raft;
 
-/// <summary>A change of several members at once (Ongaro's thesis §4.3; spec 08 §12.1).</summary>
+/// <summary>
+/// A change of any number of members at once, or the request to leave a joint configuration (Ongaro's thesis §4.3;
+/// spec 08 §12.1).
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ConfChangeV2(
     ConfChangeTransition Transition, IReadOnlyList<ConfChangeSingle> Changes, ReadOnlyMemory<byte> Context)

@@ -6,7 +6,10 @@ namespace Quorate.Raft;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum EntryType
 {
-    /// <summary>A request of the host. An entry of this type without data is the first entry of a new leader.</summary>
+    /// <summary>
+    /// A request of the host. An entry of this type without data is the first entry of a new leader, or takes the place of a
+    /// configuration change that the leader has refused.
+    /// </summary>
     Normal = 0,
 
     /// <summary>A <see cref="ConfChange"/>.</summary>

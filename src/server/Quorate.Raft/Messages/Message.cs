@@ -12,11 +12,16 @@ public sealed class Message
 
     public ulong From { get; set; }
 
-    /// <summary>The sender's term; 0 in message types that carry none.</summary>
+    /// <summary>
+    /// The sender's term; 0 in messages that carry none. A pre-vote request, and a response that grants it, carry the term in
+    /// which the candidate wants to be elected.
+    /// </summary>
     public ulong Term { get; set; }
 
     /// <summary>
-    /// The term of the entry at <see cref="Index"/>. In a rejection, that of the entry at <see cref="RejectHint"/>.
+    /// The term of the entry at <see cref="Index"/>. In a rejected append, that of the entry at <see cref="RejectHint"/>, and in
+    /// a refused vote, that of the entry at <see cref="Commit"/>, if any. In a request for a read index, it may be the sender's
+    /// term.
     /// </summary>
     public ulong LogTerm { get; init; }
 

@@ -128,7 +128,8 @@ public static partial class RaftWire
             {
                 case 1: transition = reader.UInt64(); break;
                 case 2:
-                    // A ConfChangeSingle has the fields of a ConfChange without the id, so each field number is one lower.
+                    // A ConfChangeSingle has the type and node id of a ConfChange, but no id before them, so their field numbers
+                    // are one lower.
                     ulong type = 0, node = 0;
                     var single = new Reader(reader.Bytes());
                     while (single.Next())

@@ -139,7 +139,9 @@ public static partial class RaftWire
         return writer.Position;
     }
 
-    /// <summary>The size of an encoded entry in bytes. The size limit of an append message is the sum of these.</summary>
+    /// <summary>
+    /// The size of an encoded entry in bytes. The size limit of an append message applies to the sum of its entries' sizes.
+    /// </summary>
     public static int SizeOf(in Entry entry) =>
         3 + Varint.SizeOf((ulong)entry.Type) + Varint.SizeOf(entry.Term) + Varint.SizeOf(entry.Index) + BytesSize(entry.Data);
 

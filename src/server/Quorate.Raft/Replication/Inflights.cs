@@ -3,8 +3,8 @@ using System.ComponentModel;
 namespace Quorate.Raft;
 
 /// <summary>
-/// The append messages that a member has not yet acknowledged. Their number is limited. So is the size of their payload, which
-/// one message may exceed.
+/// The append messages that a member has not yet acknowledged. Their number is limited. So is the total size of their payload,
+/// but the message added last may take it beyond that limit.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class Inflights(int maxMessages, ulong maxBytes)

@@ -14,7 +14,9 @@ public sealed class Progress(Inflights inflights, ulong next)
     private int _waitingTicks;
     private int _lastWait;
 
-    /// <summary>The last entry that is known to be durable on the member.</summary>
+    /// <summary>
+    /// The index up to which the member's log is known to equal the leader's and to be durable; 0 if nothing is known.
+    /// </summary>
     public ulong Match { get; private set; }
 
     /// <summary>The next entry to send.</summary>
@@ -24,17 +26,23 @@ public sealed class Progress(Inflights inflights, ulong next)
 
     public ulong PendingSnapshot { get; private set; }
 
-    /// <summary>Whether the member has answered since the last quorum check.</summary>
+    /// <summary>
+    /// Whether the member has answered this leader since the last quorum check or, before the first check, since the election.
+    /// The leader itself and a member that was just added count as having answered.
+    /// </summary>
     public bool RecentActive { get; set; }
 
     public bool IsLearner { get; set; }
 
-    /// <summary>The highest commit index that was sent to the member.</summary>
+    /// <summary>
+    /// The commit index last sent to the member in an append or a snapshot. It is lowered when appends have to be sent again, so
+    /// that the commit index is repeated too.
+    /// </summary>
     public ulong SentCommit { get; set; }
 
     /// <summary>
-    /// True if nothing may be sent until the member answers: a probe is under way, or the window of unacknowledged appends is
-    /// full.
+    /// True if no append may be sent until the member answers: a probe is under way, the window of unacknowledged appends is
+    /// full, or the sending of a snapshot has just ended.
     /// </summary>
     public bool FlowPaused { get; set; }
 
@@ -51,12 +59,13 @@ public sealed class Progress(Inflights inflights, ulong next)
     };
 
     /// <summary>
-    /// How often this leader has chosen the member as its successor. Members with a lower count are tried first.
+    /// How often this leader has chosen the member as its successor in this term. Members with a lower count are tried first.
     /// </summary>
     internal int Handovers { get; set; }
 
     /// <summary>
-    /// The period in which the member has been idle although it lacks entries that were sent to it; null if it is not idle.
+    /// The period in which the member has reported that it has nothing to write or apply, although it lacks entries that were
+    /// sent to it; null if there is no such period now.
     /// </summary>
     internal FollowerIdlePeriod? Idle { get; set; }
 
@@ -77,7 +86,7 @@ public sealed class Progress(Inflights inflights, ulong next)
         }
         else if (Match < lastIndex && RecentActive)
         {
-            // The time in which a member is down says nothing about its disk.
+            // Count only while the member answers, because the time in which it is down says nothing about its disk.
             _waitingTicks++;
         }
 
@@ -169,8 +178,8 @@ public sealed class Progress(Inflights inflights, ulong next)
     }
 
     /// <summary>
-    /// Starts a new term, in which nothing is known about other members' logs. For this member, <paramref name="match"/> is the
-    /// end of its durable log.
+    /// Forgets what was known about the member, because the local member's term or role has changed. <paramref name="match"/> is
+    /// the end of the durable log in the local member's own record, and 0 in all others.
     /// </summary>
     public void Reset(ulong match, ulong next)
     {

@@ -11,7 +11,10 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 internal sealed class AlarmStore
 {
-    /// <summary>The user in the log entries of alarms that a member raises by itself. It has no effect on the alarm.</summary>
+    /// <summary>
+    /// The user name in the log entries of alarms that a member raises by itself. It is not stored with the alarm, and only
+    /// serves to set <see cref="IsAutomatic"/>.
+    /// </summary>
     public const string AutomaticUser = "quorate-member";
 
     /// <summary>
@@ -46,7 +49,7 @@ internal sealed class AlarmStore
 
     /// <summary>
     /// Whether the NOSPACE alarm with this member's id was raised by the member itself, and not also by an operator. Only then
-    /// may the member disarm it by itself.
+    /// may the member disarm it by itself. It already becomes true when the member proposes the alarm.
     /// </summary>
     public bool IsAutomatic => _isAutomatic;
 

@@ -108,8 +108,8 @@ internal sealed class Applier : Worker
     public bool IsApplying => _isApplying;
 
     /// <summary>
-    /// The number of applied requests that this member has proposed, including those whose callers no longer wait. Any thread may
-    /// read it.
+    /// The number of requests applied since the start whose ids suggest that this member has proposed them, including those whose
+    /// callers no longer wait. Any thread may read it.
     /// </summary>
     public long OwnEntries => Volatile.Read(ref _ownEntries);
 
@@ -122,7 +122,8 @@ internal sealed class Applier : Worker
     }
 
     /// <summary>
-    /// Queues a received snapshot, before any entry that follows it. Its database must be stored and its message be in the log.
+    /// Queues a received snapshot, before any entry that follows it. The database file that came with it must already be on disk,
+    /// and the write-ahead log must record the snapshot.
     /// </summary>
     public void Install(Snapshot snapshot)
     {
@@ -158,8 +159,8 @@ internal sealed class Applier : Worker
         && QuickEntryCheck.AreQuick(entries);
 
     /// <summary>
-    /// A received snapshot replaces the database, so it has to wait for a running commit. The committer wakes this loop
-    /// afterwards.
+    /// Whether the next item is a received snapshot while a database commit is running. The snapshot replaces the database, so it
+    /// has to wait. The committer wakes this loop afterwards.
     /// </summary>
     private bool WaitsForCommitter => _queue.TryPeek(out object? next) && next is Snapshot && !_committer.IsIdle;
 
@@ -257,8 +258,8 @@ internal sealed class Applier : Worker
             cost += EntryCost.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
 
-            // Check after every entry, because small entries can fill a batch: a put with ignore_value writes a large stored
-            // value again.
+            // Check after every entry, because even small entries can fill the batch of uncommitted changes: a put with
+            // ignore_value writes a large stored value again.
             if (_batches.IsFull)
             {
                 _batches.FreezeIfDue();
@@ -379,7 +380,7 @@ internal sealed class Applier : Worker
         {
             if (_cluster.View.Version < version)
             {
-                // After a downgrade, the log must soon contain only what older versions can read.
+                // This is a downgrade. Save a snapshot, so that an older version need not replay entries that it cannot read.
                 _snapshots.Force();
             }
 
@@ -404,8 +405,8 @@ internal sealed class Applier : Worker
     }
 
     /// <summary>
-    /// Members of etcd 3.7 stop when they read an entry of the v2 API. A snapshot replaces these entries, both for a 3.7 member
-    /// that joins and for one that starts on this data directory.
+    /// Members of etcd 3.7 stop when they read an entry of the v2 API. So this saves a snapshot, for a 3.7 member that starts on
+    /// this data directory, and drops the entries up to an index from memory, so that one that joins is sent a snapshot instead.
     /// </summary>
     private void ForgetOldEntries(ulong through)
     {

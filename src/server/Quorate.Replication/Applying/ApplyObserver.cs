@@ -34,7 +34,7 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
 
         if (error is not null)
         {
-            // Repeating a compaction is harmless and common: do not log it.
+            // Do not log the error that a revision is compacted. Repeating a compaction causes it, which is harmless and common.
             if (error is not EtcdException { Kind: EtcdErrorKind.Compacted })
             {
                 Log("failed to apply request", request, response, error, ("took", took));
@@ -93,7 +93,9 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         return times;
     }
 
-    /// <summary>Counts a transaction if one request ran several operations.</summary>
+    /// <summary>
+    /// Counts a request in the metric of transactions if it ran more than one operation, even if it was no Txn request.
+    /// </summary>
     private void CountIfTxn(int operations)
     {
         if (operations > 1)
@@ -102,7 +104,10 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         }
     }
 
-    /// <summary>Returns the number of operations: the put itself, and a range if it needs the previous pair.</summary>
+    /// <summary>
+    /// Counts a put in the metrics. Returns the number of operations: 1, or 2 if the put also reads the key's previous value or
+    /// lease, which counts as a range.
+    /// </summary>
     private int CountPut(PutRequest put)
     {
         metrics.Puts.Add();
@@ -123,7 +128,7 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         return count;
     }
 
-    /// <summary>Returns the number of operations in the branch that ran.</summary>
+    /// <summary>Counts the operations of the branch that ran in the metrics, and returns their number.</summary>
     private int CountTxn(TxnRequest request, TxnResponse response)
     {
         int count = 0;

@@ -30,12 +30,12 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     private const int SpareBatches = 2;
 
     /// <summary>
-    /// A batch below this many bytes is small, and is committed later than usual. The fixed cost of a commit, two syncs and the
-    /// copied branch pages, would exceed the cost of its rows.
+    /// A batch below this many bytes is small, and may be committed later than usual (see <see cref="MayWaitLonger"/>). The fixed
+    /// cost of a commit, two syncs and the copied branch pages, would exceed the cost of its rows.
     /// </summary>
     private const int SmallBatchBytes = 512 << 10;
 
-    /// <summary>The longest time between two commits of small batches.</summary>
+    /// <summary>How long after the previous batch a small one is committed at the latest, if writes keep arriving.</summary>
     private static readonly TimeSpan s_smallBatchInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
@@ -66,8 +66,9 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     public TimeSpan? DueIn => backend.PendingOperations > 0 && committer.IsIdle ? TimeLeft() : null;
 
     /// <summary>
-    /// Whether the current batch is small enough to be committed later than usual. It is never delayed near the quota or on a
-    /// nearly full disk, because the checks of both count only committed data.
+    /// Whether the current batch is small enough to be committed later than usual. It is never delayed if the operator has set a
+    /// batch interval, or if it changes more than keys and leases. Nor is it delayed near the quota or on a nearly full disk,
+    /// because the checks of both count only committed data.
     /// </summary>
     private bool MayWaitLonger => !_options.HasBatchInterval
         && backend.Pending is { MemorySize: < SmallBatchBytes, HasMetadata: false }
@@ -95,7 +96,8 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
         bool isDue = IsFull || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
         if (isDue && !TryFreeze([]) && (HasBatches(ManyBatches) || Exceeds(1.0 / 2)))
         {
-            // The disk is too slow: commit on this thread, so that the memory of uncommitted changes stays bounded.
+            // The previous batch is still not committed, and the current one has grown large. Block until that commit is done, so
+            // that the memory of uncommitted changes stays bounded.
             backend.CommitFrozen();
         }
 
@@ -114,12 +116,14 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
         ? 0
         : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
 
-    /// <summary>Begins a commit for the actions that wait for the committed state, if there are any.</summary>
+    /// <summary>
+    /// Begins a commit for the actions queued by <see cref="Capture"/>, if there are any and no other commit is running.
+    /// </summary>
     public void TryCapture()
     {
         if (_captures.Count == 0 || !committer.IsIdle)
         {
-            // The committer wakes the applier when it is done.
+            // If a commit is running, the committer wakes the applier when it is done, and the applier calls this again.
             return;
         }
 
@@ -157,7 +161,8 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
 
     /// <summary>
     /// Whether the current batch takes more than a share of the memory that is planned for batches. That memory also has to hold
-    /// the previous batch while it is being committed.
+    /// the previous batch while it is being committed. The result is always false for a batch whose commit takes at most
+    /// <see cref="SmallBatchBytes"/>.
     /// </summary>
     private bool Exceeds(double share) => backend.Pending.CommitSize is > SmallBatchBytes and long size
         && size > share * _options.Heap.LimitOf(HeapPart.Batches);

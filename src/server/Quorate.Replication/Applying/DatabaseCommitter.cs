@@ -54,7 +54,10 @@ internal sealed class DatabaseCommitter : Worker
     private bool _hasPurged;
     private bool _hasFailed;
 
-    /// <summary>A defragmentation waits for the compaction at this revision, so that it returns that space too.</summary>
+    /// <summary>
+    /// The compacted revision at the last request for a defragmentation. The defragmentation begins only when that compaction is
+    /// committed, so that it also returns the space that the compaction frees.
+    /// </summary>
     private long _awaitedCompaction;
     private long _committedCompaction = -1;
 
@@ -80,8 +83,8 @@ internal sealed class DatabaseCommitter : Worker
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
     /// <summary>
-    /// Commits the frozen batch, then runs the actions before the next commit, so that they see exactly this state. Call it only
-    /// while <see cref="IsIdle"/> is true.
+    /// Has the committer's thread commit the batch that the applier has just frozen, and then run the actions before the next
+    /// commit, so that they see exactly this state. Call it only while <see cref="IsIdle"/> is true.
     /// </summary>
     public void Begin(Action[] afterwards)
     {
@@ -98,7 +101,7 @@ internal sealed class DatabaseCommitter : Worker
     /// </summary>
     public Task DefragmentAsync()
     {
-        // Without threads, as in the simulator, the caller's continuation has to run on this one.
+        // Without threads, as in the simulator, the caller's continuation has to run synchronously when the task completes.
         var begun = new TaskCompletionSource(_options.HasThreads ? TaskCreationOptions.RunContinuationsAsynchronously
             : TaskCreationOptions.None);
         Volatile.Write(ref _awaitedCompaction, _keyspace.CompactedRevision);
@@ -136,7 +139,8 @@ internal sealed class DatabaseCommitter : Worker
 
     /// <summary>
     /// Whether the compaction may scan more rows now. A commit needs free space for copies of all pages from which rows were
-    /// removed. So on a nearly full disk, the scan pauses until the removals so far are committed.
+    /// removed. So once the disk has less room than four times what the steps since the last commit may have scanned, the scan
+    /// pauses until their removals are committed.
     /// </summary>
     private bool MayScan => _keyspace.CanScanCompacted
         && (_scansSinceCommit * 4L * BackgroundPace.BytesPerStep <= (_options.Disk?.Spare ?? long.MaxValue)
@@ -226,7 +230,7 @@ internal sealed class DatabaseCommitter : Worker
         {
             if (!_hasFailed)
             {
-                // Log this only once, as it is tried again every minute.
+                // Log only the first failure since the last success, because storing the index is tried again and again.
                 _log.Warn("failed to store the key index; the next start takes longer", ("error", error.Message));
             }
 

@@ -7,11 +7,13 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Applying;
 
 /// <summary>
-/// Refuses requests that add data which a voter has no memory for. That must happen before they enter the log: all members would
-/// otherwise exit together while they apply them, and again at every start. It is thread-safe.
+/// Refuses requests that add data while this member's memory is full, or while the NOSPACE alarm for a full memory is raised.
+/// That must happen before they enter the log: all members would otherwise run out of memory together while they apply them, and
+/// again at every start. It is thread-safe.
 /// </summary>
 /// <remarks>
-/// A full member may still lack the memory to list many megabytes of user or role names. A backup then waits for room.
+/// A member whose memory is full may still lack the memory to list many megabytes of user or role names. A backup then waits for
+/// room.
 /// </remarks>
 internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore auth)
 {

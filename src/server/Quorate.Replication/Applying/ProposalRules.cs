@@ -24,8 +24,9 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     private ClusterView Cluster => stores.Cluster.View;
 
     /// <summary>
-    /// Returns the error for a request that members would judge differently; null if it may be proposed. This member's state may
-    /// be outdated, so before it refuses a request it applies everything committed until now and checks again.
+    /// Returns the error for a request that members might apply differently, or that fails a check of limits or permissions; null
+    /// if it may be proposed. This member's state may be outdated, so before it refuses a request it applies everything committed
+    /// until now and checks again.
     /// </summary>
     public async ValueTask<Exception?> CheckAsync(InternalRaftRequest request, Func<CancellationToken, ValueTask> readBarrier,
         CancellationToken cancellation)
@@ -59,7 +60,8 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
             _ => keys.TombstoneSize(request.DeleteRange),
         };
 
-        // Under a NOSPACE alarm, the disks of other members may be fuller than this one, so local space is not enough: ask them.
+        // Under a NOSPACE alarm, the disks of other members may be fuller than this one, so a deletion that writes anything skips
+        // the purely local claim. It then claims the space that the voters report for a quorum.
         bool isCompacted = keys.CommittedCompaction == keys.Revision;
         return (stores.Alarms.HasNoSpace && size > 0 ? null : local.Disk.TryClaim(size, isCompacted))
             ?? local.Disk.TryClaim(size, isCompacted, await SpareOfQuorumAsync().ConfigureAwait(false))
@@ -102,7 +104,8 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     /// <summary>
     /// Whether a transaction must be checked before it is proposed: because a limit applies to it, or because members before 3.7
     /// could apply it differently. Up to 3.6, only the proposing member checks the revisions of ranges, and older patch releases
-    /// apply puts in nested transactions even if the quota is exceeded.
+    /// apply puts in nested transactions even if the quota is exceeded. A deletion of all keys from some key on, which has the
+    /// range end 0, can make a later put crash Go etcd.
     /// </summary>
     private static bool MustCheck(ClusterView cluster, TxnRequest txn) => HasLimits(txn) || (HasOldMembers(cluster)
         && Any(txn, operation => operation.RequestRange is { Revision: not 0 } || operation.RequestTxn is not null
@@ -224,9 +227,10 @@ internal sealed class ProposalRules(MemberContext local, ReplicatedState stores)
     }
 
     /// <summary>
-    /// A range whose end is not above its key is empty, yet etcd requires a permission for it. For some arrangements of a user's
-    /// permissions, 3.7 decides differently from earlier versions and from earlier releases of Quorate (spec 03 §6.6). Members
-    /// would then disagree on the whole transaction.
+    /// Refuses a transaction with an empty range that members would not authorize alike. A range whose end is not above its key
+    /// is empty, yet etcd requires a permission for it. For some arrangements of a user's permissions, 3.7 decides differently
+    /// from earlier versions and from earlier releases of Quorate (spec 03 §6.6). Members would then disagree on the whole
+    /// transaction.
     /// </summary>
     private void CheckEmptyRanges(string? user, TxnRequest txn)
     {

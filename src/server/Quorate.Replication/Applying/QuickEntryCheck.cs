@@ -18,7 +18,9 @@ internal static class QuickEntryCheck
 
     private delegate bool FieldTest(int number, ReadOnlySpan<byte> content);
 
-    /// <summary>Whether the entries are few and small, and touch single keys only.</summary>
+    /// <summary>
+    /// Whether the entries are few and small, and each is a put or a transaction that touches single keys only.
+    /// </summary>
     public static bool AreQuick(IReadOnlyList<Entry> entries)
     {
         bool areQuick = entries.Count <= MaxEntries;
@@ -50,7 +52,10 @@ internal static class QuickEntryCheck
         _ => false,
     };
 
-    /// <summary>Tests the length-delimited fields of an encoded message. Parsing it would copy the values.</summary>
+    /// <summary>
+    /// Whether all length-delimited fields of an encoded message pass a test. It is false if the message is malformed or has too
+    /// many fields. It reads the bytes in place, because parsing would copy the values.
+    /// </summary>
     private static bool All(ReadOnlySpan<byte> message, FieldTest test)
     {
         const int Number = 0, Delimited = 2;

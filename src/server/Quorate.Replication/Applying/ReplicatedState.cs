@@ -81,7 +81,8 @@ internal sealed class ReplicatedState
     public RequestApplier Requests { get; }
 
     /// <summary>
-    /// Replaces the database by that of a received snapshot, and reloads all stores from it. Readers never see a mixture.
+    /// Replaces the database by that of a received snapshot, and reloads all stores from it. Readers of keys never see a mixture
+    /// of the old and the new database.
     /// </summary>
     public void Restore(Snapshot snapshot, string databasePath)
     {
@@ -92,8 +93,9 @@ internal sealed class ReplicatedState
 
     /// <summary>
     /// Returns how many bytes the database file may hold besides its live data without causing a NOSPACE alarm. Slow readers use
-    /// that space, because they keep old pages from being reused. The file may grow to twice the quota, as far as the disk
-    /// allows. A minimum is always granted, because it must be possible to copy a database even if the disk is full.
+    /// that space, because they keep old pages from being reused. The file may grow to twice the quota, or twice the data if that
+    /// is more, as far as the disk allows. Even a full disk counts as allowing 8 MiB, because it must still be possible to copy
+    /// the database.
     /// </summary>
     private static long SpaceOf(Backend backend, MemberOptions options)
     {

@@ -31,7 +31,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     /// <see cref="AuthException"/> if the request is refused.
     /// </summary>
     /// <param name="isLocal">
-    /// Whether a caller on this member waits for the response. If not, the reads that only serve the response are skipped.
+    /// Whether a caller on this member waits for the response. If not, the reads that only serve the response are skipped, and
+    /// the result may be null.
     /// </param>
     public object? Apply(InternalRaftRequest request, bool isLocal)
     {
@@ -178,7 +179,7 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
         if (request.Authenticate is { } authenticate)
         {
             // All members must create the same token. Members of 3.4 derive it from the entry's own index, later ones from the
-            // index before it (spec 04 §7.6).
+            // index before it, which the consistent index still is at this point (spec 04 §7.6).
             ulong index = backend.ConsistentIndex + (cluster.View.HasMembersOf34 ? 1UL : 0);
             return With(auth.Authenticate(authenticate, index), (response, header) => response.Header = header);
         }
@@ -190,7 +191,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
 
         if (!IsAuthRequest(request))
         {
-            // Skipping the entry would make this member's state differ from that of members that know the request.
+            // All other known kinds were handled before, so this request is unknown. Skipping the entry would make this member's
+            // state differ from that of members that know the request.
             throw new MemberFailedException(
                 "the log has a request of a kind that this version does not know: its cluster is newer than this member. "
                 + "Run a newer version here, and leave --compat-version at the cluster's version or above");

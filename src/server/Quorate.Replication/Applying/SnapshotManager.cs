@@ -41,7 +41,7 @@ internal sealed class SnapshotManager(MemberContext local, ReplicatedState store
     /// Begins to save a snapshot if enough entries or bytes were applied since the last one, if that lets a log file be deleted
     /// on a nearly full disk, or after <see cref="Force"/>. The applier calls it after each batch of entries.
     /// </summary>
-    /// <param name="bytes">The size of these entries.</param>
+    /// <param name="bytes">The total payload of the entries in that batch, in bytes.</param>
     public void SaveIfDue(ulong applied, long bytes)
     {
         _bytesSinceSnapshot += bytes;

@@ -21,7 +21,8 @@ internal sealed class StoredIndexSchedule(MemberOptions options, Backend backend
     /// <summary>Lets the committer store the key index, if the next start would have to read many rows without it.</summary>
     public void StoreIfDue()
     {
-        // A start after a crash has to be quick even if much was written, or compacted, within the usual interval.
+        // A start after a crash has to be quick. So shorten the interval if many rows were written since the index was stored, or
+        // if the database is large and a compaction may have invalidated the stored index.
         long many = UrgentBytesFactor * options.StoredIndexBytes;
         bool isUrgent = backend.NeedsStoredIndex(many)
             || (backend.Size >= many && backend.IsStoredIndexOlderThan(keyspace.CompactedRevision));

@@ -11,7 +11,10 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
 {
     private bool _hasReported;
 
-    /// <summary>Stops a joining member, or logs the loss on a serving one, if an entry writes a key of the v2 API.</summary>
+    /// <summary>
+    /// Stops a joining member, or logs the loss on a serving one, if an entry writes a key of the v2 API. It does nothing if the
+    /// operator has agreed to lose such keys.
+    /// </summary>
     public void Check(in Entry entry)
     {
         if (!local.Options.DropsV2Keys && V2Keys.AreWrittenBy(entry))

@@ -3,8 +3,8 @@ using Quorate.Protocol.Verdicts;
 namespace Quorate.Replication.Context;
 
 /// <summary>
-/// The problems that the checks of this member have found. They are part of its verdict, so <c>etcdctl member status</c>, the
-/// metrics and the console show them. Thread-safe.
+/// The problems that the checks of this member have found. They are part of its verdict on the cluster's health, so <c>etcdctl
+/// member status</c>, the metrics and the console show them. Thread-safe.
 /// </summary>
 internal sealed class Findings(MemberLog log)
 {
@@ -19,8 +19,8 @@ internal sealed class Findings(MemberLog log)
     public SecretReport? Secret { get; set; }
 
     /// <summary>
-    /// The time until the replacement that the last <see cref="ConcernKind.ReplacementPending"/> finding announces; null if
-    /// something prevents that replacement.
+    /// The time that remained until a spare replaces a silent voter, when the last <see cref="ConcernKind.ReplacementPending"/>
+    /// finding was reported. It is null before the first such finding, or if something prevents that replacement.
     /// </summary>
     public TimeSpan? ReplacementDue { get; set; }
 

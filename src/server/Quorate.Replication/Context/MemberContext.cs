@@ -73,7 +73,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     /// <summary>The storage quota in bytes; 0 if there is none.</summary>
     public long QuotaBytes => Quota.Of(options.QuotaBackendBytes) is var quota && quota == long.MaxValue ? 0 : quota;
 
-    /// <summary>0 if no leader is known.</summary>
+    /// <summary>The id of the leader; 0 if no leader is known.</summary>
     public ulong LeaderId => State.Leader;
 
     /// <summary>
@@ -98,8 +98,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;
 
     /// <summary>
-    /// Whether a peer has reported that it runs etcd 3.4. In a new cluster, a member asks its peers before it serves clients, so
-    /// this is known before the cluster version is decided.
+    /// Whether any peer has reported, since this member started, that it runs etcd 3.4 or earlier. In a new cluster, a member
+    /// asks its peers before it serves clients, so this is known before the cluster version is decided.
     /// </summary>
     public bool HasSeenPeerOf34 { get; set; }
 
@@ -129,7 +129,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
         }
     }
 
-    /// <summary>Runs a function on the member loop, which owns the core.</summary>
+    /// <summary>Runs a function on the member loop, the only thread that may use the Raft core.</summary>
     public async Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation)
     {
         var result = new TaskCompletionSource<T>(ContinuationOptions);

@@ -18,13 +18,13 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
     /// <summary>Stops the member's loops, and closes its files and connections. It is set before any loop starts.</summary>
     public Func<Task> Close { get; set; } = () => Task.CompletedTask;
 
-    /// <summary>Is cancelled when the member begins to end.</summary>
+    /// <summary>Is cancelled when the member begins to end, except by <see cref="Crash"/>.</summary>
     public CancellationToken Ending => _ending.Token;
 
     /// <summary>Completes with the reason when the member has ended.</summary>
     public Task<string> Stopped => _stopped.Task;
 
-    /// <summary>The error that ended the member; null if it did not fail.</summary>
+    /// <summary>The first error that ended the member or occurred while it was ending; null if there was none.</summary>
     public Exception? Failure { get; private set; }
 
     public bool IsEnding => Volatile.Read(ref _isEnding) != 0;
@@ -65,7 +65,10 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
         }
     }
 
-    /// <summary>Ends the member on another thread. A loop must use this, because <see cref="EndAsync"/> waits for it.</summary>
+    /// <summary>
+    /// Begins to end the member, on another thread if it has threads. The member's loops must use this instead of
+    /// <see cref="EndAsync"/>, which waits for them to stop.
+    /// </summary>
     public void BeginEnd(string reason) =>
         supervisor.Require("stop", hasThreads ? Task.Run(() => EndAsync(reason)) : EndAsync(reason));
 
@@ -79,7 +82,7 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor 
         return _ended ?? _stopped.Task;
     }
 
-    /// <summary>Ends the member without <see cref="Close"/>; only <paramref name="abandon"/> runs.</summary>
+    /// <summary>Simulates a crash: ends the member without <see cref="Close"/>; only <paramref name="abandon"/> runs.</summary>
     public void Crash(Action abandon)
     {
         Volatile.Write(ref _isEnding, 1);

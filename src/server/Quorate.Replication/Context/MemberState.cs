@@ -39,12 +39,14 @@ internal sealed class MemberState
     /// </summary>
     public long BatchRoom { get => Volatile.Read(ref _batchRoom); set => Volatile.Write(ref _batchRoom, value); }
 
-    /// <summary>Timestamp at which this member learned of the current leader.</summary>
+    /// <summary>
+    /// The timestamp at which this member last learned of a new leader; 0 before the first. It stays when the leader is lost.
+    /// </summary>
     public long LeaderSince { get => Volatile.Read(ref _leaderSince); set => Volatile.Write(ref _leaderSince, value); }
 
     /// <summary>
-    /// How late timers on the thread pool have recently fired, in milliseconds, which measures a lack of CPU. The task that polls
-    /// the peers writes it.
+    /// The longest of the recent delays with which a timer on the thread pool fired, in milliseconds. It measures a lack of CPU.
+    /// The task that polls the peers writes it.
     /// </summary>
     public long SchedulingDelayMs { get => Volatile.Read(ref _delayMs); set => Volatile.Write(ref _delayMs, value); }
 

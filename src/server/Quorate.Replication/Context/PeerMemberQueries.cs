@@ -10,7 +10,10 @@ internal static class PeerMemberQueries
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Returns the first response, or null. It asks at all URLs at once, so that a dead one delays nothing.</summary>
+    /// <summary>
+    /// Returns the first response that <paramref name="accepts"/> does not reject; null if none arrives in time. It asks at all
+    /// URLs at once, so that a dead one delays nothing.
+    /// </summary>
     public static async Task<RemoteCluster?> AskAsync(this IPeerTransport transport, IReadOnlyList<string> urls,
         CancellationToken cancellation, TimeSpan? timeout = null, Predicate<RemoteCluster>? accepts = null)
     {
@@ -38,10 +41,11 @@ internal static class PeerMemberQueries
     }
 
     /// <summary>
-    /// Asks the voters for their free disk space, and returns the number of bytes that still fit on each disk of the best quorum.
-    /// The result is <see cref="long.MaxValue"/> if a quorum of other voters is not low on space.
+    /// Asks the connected voters for their free disk space. Returns the number of bytes that still fit on each disk of the quorum
+    /// with the most space among this member and those that have answered, or on each of these disks if they are fewer than a
+    /// quorum. A peer that is not low on space counts as having <see cref="long.MaxValue"/>.
     /// </summary>
-    /// <param name="enough">Once a quorum has this much, the other voters are not waited for.</param>
+    /// <param name="enough">Once a quorum has this many bytes free on each disk, the other voters are not waited for.</param>
     public static async Task<long> SpareOfQuorumAsync(this MemberContext local, long enough = long.MaxValue)
     {
         ClusterMember[] voters = local.Cluster.Voters;

@@ -5,8 +5,8 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Context;
 
 /// <summary>
-/// What the peers have last said about themselves. With it, a member's verdict rests on the same facts as that of a client, which
-/// asks all members. One task updates it, and any thread may read it.
+/// What the peers have last said about themselves. With it, a member's verdict on the cluster's health rests on the same facts as
+/// that of a client, which asks all members. One task updates it, and any thread may read it.
 /// </summary>
 internal sealed class PeerReports
 {
@@ -26,19 +26,22 @@ internal sealed class PeerReports
     private Progress? _due;
 
     /// <summary>
-    /// Whether any peer has a fault. The peers are then polled more often, so that the end of the fault is noticed soon.
+    /// Whether the last poll has found a fault that a peer reports, or a member for which <see cref="ConditionOf"/> is not null.
+    /// The peers are then polled more often, so that the recovery is noticed soon.
     /// </summary>
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
         || each.Response?.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
 
     /// <summary>
     /// The id of the other voter whose memory holds the least data, and that limit in bytes. For a voter that does not respond,
-    /// its last reported limit counts.
+    /// its last reported limit counts. If no other voter has reported one, the limit is <see cref="long.MaxValue"/> and the id
+    /// means nothing.
     /// </summary>
     public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
     /// <summary>
-    /// Returns a peer's last report about itself; null if it has not responded, or runs Go etcd or an earlier release.
+    /// Returns a peer's report about itself from the last poll; null if it did not respond to that poll, or runs Go etcd or a
+    /// release of Quorate that sends no report.
     /// </summary>
     public ContactListResponse? ReportOf(ulong id) => ResponseOf(id)?.Report;
 
@@ -60,7 +63,8 @@ internal sealed class PeerReports
         var told = answers.Where(each => each.IsOurs).ToDictionary(each => each.Member.Id, each => each.Cluster!);
         if (_latest is null || time.GetElapsedTime(_latest.Timestamp) >= s_patience)
         {
-            // A Go leader does not report its applied index. Then the highest index of any member stands in for it.
+            // The leader's applied index is unknown if it runs Go etcd or has not responded. Then the highest index of any member
+            // stands in for it.
             ulong applied = AppliedBy(leader) ?? told.Keys.Append(local.Id).Max(id => AppliedBy(id) ?? 0);
             (_due, _latest) = (_latest, new Progress(time.GetTimestamp(), leader, applied));
         }
