@@ -92,13 +92,13 @@ public static partial class EtcdProgram
         using var log = EtcdLog.Open(options);
         try
         {
-            // Validate without passing the log. The server validates again when it starts, and the warnings would be logged
-            // twice.
+            // Validate without passing the log, so that no warnings are written here. The server validates again when it starts,
+            // and writes them then.
             options.Validate();
         }
         catch (OptionsException error)
         {
-            // The reason must appear even if the log's level hides warnings.
+            // The reason is logged as a warning. If the configured level hides warnings, write it to the default log instead.
             LogInvalidFlags(log.IsEnabled(LogLevel.Warn) ? log : EtcdLog.Default, arguments, error);
             return Failed;
         }
@@ -117,8 +117,8 @@ public static partial class EtcdProgram
         }
         catch (Exception error)
         {
-            // Any other exception is a bug. Log it as a panic with its stack trace, and exit with code 2, as a Go program does
-            // after a panic.
+            // An exception that ServeAsync has not handled is a bug. Log it as a panic with its stack trace. A Go program exits
+            // with code 2 after a panic, which is also the value of Misused.
             log.Write(LogLevel.Panic, error.Message, [("stacktrace", error.ToString())]);
             return Misused;
         }
@@ -135,8 +135,8 @@ public static partial class EtcdProgram
 
         using var signals = new StopSignals(HandleSignal);
 
-        // Tell systemd that the service is ready as soon as the member begins to wait for its cluster. Otherwise systemctl start
-        // would block until etcdctl cluster init, which the operator runs only afterwards.
+        // Tell systemd that the service is ready as soon as a member with --join begins to wait for its cluster. Without that,
+        // `systemctl start` would block until `etcdctl cluster init`, which the operator runs only after it has returned.
         var starter = new EtcdServerStarter(options, log) { Waiting = () => SystemdNotifier.Notify(log) };
         int? exitCode = null;
         while (exitCode is null)
@@ -151,7 +151,8 @@ public static partial class EtcdProgram
     private static async Task<int?> ServeOnceAsync(EtcdServerStarter starter, EtcdOptions options, Task<PosixSignal> signalled,
         EtcdLog log)
     {
-        // Start on another thread: the start may wait for a database that another process has open, and a signal must end that.
+        // Start on another thread: the start may block on a database that another process has open, and this method must still be
+        // able to react to a stop signal.
         Task<EtcdServer?> starting = Task.Run(() => starter.TryStartAsync(CancellationToken.None));
         await Task.WhenAny(starting, signalled).ConfigureAwait(false);
         if (!starting.IsCompleted)
@@ -274,7 +275,7 @@ public static partial class EtcdProgram
         const int Interrupt = 2, Terminate = 15, DefaultAction = 0;
         if (Environment.ProcessId != 1 && !OperatingSystem.IsWindows())
         {
-            // Write all queued lines, because nothing runs after the signal.
+            // Disposing the log writes its queued lines. No code runs after the signal below has ended the process.
             log.Dispose();
             int number = which == PosixSignal.SIGTERM ? Terminate : Interrupt;
             _ = signal(number, DefaultAction);

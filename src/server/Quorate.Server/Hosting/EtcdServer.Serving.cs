@@ -25,8 +25,9 @@ public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
     /// <param name="seated">
-    /// For a spare, completes when it has become a voter. Until then it may discard its data and go back to waiting, so it serves
-    /// no clients.
+    /// For a spare (a member that joins only if the cluster lacks a voter), completes when it has become a voter or has ended.
+    /// Until then it may discard its data and go back to waiting, so it serves no clients. For any other member, the task is
+    /// already complete.
     /// </param>
     internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting, TlsSettings tls,
         OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
@@ -77,8 +78,9 @@ public sealed partial class EtcdServer
     }
 
     /// <summary>
-    /// Waits until the member is ready or, after a restart, until it finds that its disk is full. Becoming ready needs a write,
-    /// so such a member never would, but it can still serve the data that it has.
+    /// Waits until the member is ready, begins to stop or, after a restart, has writes that wait for disk space
+    /// (<c>Disk.Wait.Reason</c> is set). Becoming ready needs a write, so a member with a full disk would not become ready, but
+    /// it can still serve the data that it has.
     /// </summary>
     private async Task WaitUntilReadyOrOutOfSpaceAsync()
     {
@@ -187,9 +189,9 @@ public sealed partial class EtcdServer
     }
 
     /// <summary>
-    /// Closes the client listeners. They accept no new calls; running calls may end, and the clients of streams are notified,
-    /// within the time limit of a request. Then all connections are closed. Clients that have stopped reading their response are
-    /// waited for only until they count as stalled.
+    /// Closes the client listeners. They stop accepting calls, and long-lived calls such as watches are told to end. Running
+    /// calls get up to the member's request timeout to finish, and then all connections are closed. A client that has read
+    /// nothing of its response for <c>MemoryBudget.StallTime</c> is not waited for, unless its call is a long-lived one.
     /// </summary>
     private async Task CloseClientSideAsync()
     {

@@ -64,7 +64,10 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// <summary>The URLs under which other members reach this one, including ports that the system has chosen.</summary>
     public IReadOnlyList<string> PeerUrls => _options.Clustering.AdvertisePeerUrls.Texts;
 
-    /// <summary>Completes with the reason when the member stops by itself.</summary>
+    /// <summary>
+    /// Completes with the reason when the member has stopped: because it was removed from the cluster, has failed, or was stopped
+    /// by <see cref="StopAsync"/>.
+    /// </summary>
     public Task<string> Stopped => _member.Stopped;
 
     internal Supervisor Supervisor => _member.Options.Supervisor;
@@ -82,7 +85,8 @@ public sealed partial class EtcdServer : IAsyncDisposable
     public bool WasRemoved => _member.WasRemoved;
 
     /// <summary>
-    /// Whether the member stopped because its database is damaged. The next start copies another member's database.
+    /// Whether the member stopped because its database is damaged, and its cluster has other members. The next start then tries
+    /// to copy the database of one of them.
     /// </summary>
     public bool MayHeal => _member.Failure is Storage.Bolt.BoltException && _member.Cluster.Members.Count > 1;
 
@@ -100,7 +104,8 @@ public sealed partial class EtcdServer : IAsyncDisposable
         StartAsync(options, portsBound: null, cancellation);
 
     /// <param name="portsBound">
-    /// Gets the client URLs before this method returns, unless the start has failed. The start waits for its task.
+    /// Called with the advertised client URLs as soon as their ports are bound. The start continues only when the task that it
+    /// returns has completed. Null if no such call is wanted.
     /// </param>
     internal static Task<EtcdServer> StartAsync(EtcdServerOptions options, Func<IReadOnlyList<string>, Task>? portsBound,
         CancellationToken cancellation)
@@ -166,7 +171,9 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// </summary>
     internal bool DiscardIfHandedOver() => _member.HasHandedOver && Joiner.DiscardIfSpent(_member) != 0;
 
-    /// <summary>Waits for a part of the start. Throws the reason if the member ends meanwhile.</summary>
+    /// <summary>
+    /// Waits for one step of the start. If the member stops meanwhile, this throws an exception with the reason why it stopped.
+    /// </summary>
     internal async Task WaitUnlessStoppedAsync(Task part, CancellationToken cancellation)
     {
         await Task.WhenAny(part, _member.Stopped).WaitAsync(cancellation).ConfigureAwait(false);

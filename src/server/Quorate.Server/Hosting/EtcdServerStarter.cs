@@ -34,8 +34,8 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     private readonly HostDrainState _run = new(TimeProvider.System);
 
     /// <summary>
-    /// With --join, the flags including the addresses and ports that an earlier attempt has chosen, so that a repeated start uses
-    /// the same ones; otherwise null.
+    /// The flags including the addresses and ports that an earlier start attempt has chosen, so that a repeated attempt uses the
+    /// same ones. It is null without --join, and until an attempt has completed <c>PrepareAsync</c>.
     /// </summary>
     private EtcdOptions? _completed;
 
@@ -49,7 +49,10 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
 
-    /// <summary>Gets the client URLs once, as soon as their ports are bound. The start waits for its task.</summary>
+    /// <summary>
+    /// Called with the advertised client URLs as soon as their ports are bound, but not again by an attempt that reuses those
+    /// ports. The start continues only when the task that it returns has completed.
+    /// </summary>
     public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
 
     /// <summary>Called when a member with --join and no data begins to wait, for its address or for its cluster.</summary>
@@ -92,9 +95,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         }
         catch (DataAppearedException)
         {
-            // If the new files are a complete data directory, the next attempt starts from them. Otherwise keep watching the
-            // directory as an empty one: the files may have vanished after a failed copy, and the next copy may begin at any
-            // moment.
+            // Files have appeared in the data directory that _empty was watching, for example because an operator is copying data
+            // into it. If they are complete, drop the watcher, so that the next attempt starts from them. If not, keep it: the
+            // files may have vanished after a failed copy, and the next copy may begin at any moment.
             _empty = _empty is { IsComplete: false } ? _empty : null;
             log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
             return null;
@@ -191,7 +194,8 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         var server = new EtcdServer(member, options, log, _audit);
 
-        // The server now owns the audit log and will close it, and the data directory is no longer empty.
+        // Clear both fields. The server now owns the audit log and will close it, and the data directory is no longer empty, so
+        // it needs no watcher.
         (_audit, _empty) = (null, null);
         try
         {
@@ -306,6 +310,6 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     }
 
     /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>
-    /// <param name="IsInitialized">Whether the data directory has a log.</param>
+    /// <param name="IsInitialized">Whether the member restarts from an existing write-ahead log.</param>
     private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsSettings Tls, bool IsInitialized);
 }

@@ -40,15 +40,16 @@ internal static class IdleMemoryTrimmer
     private const long QuietGarbage = 3 << 20;
 
     /// <summary>
-    /// The heap is compacted again only after it has grown by this many bytes, and by half of its size after the last attempt.
+    /// The heap is compacted again only when its committed memory exceeds the size that the last attempt returned by more than
+    /// this many bytes, and also by more than half of that size.
     /// </summary>
     private const long Growth = 12 << 20;
 
     private const int TicksPerRound = 5;
 
     /// <summary>
-    /// While requests arrive, the heap is compacted at most once in this many rounds, so that a load that keeps regrowing it is
-    /// not paused again and again.
+    /// While the member is quiet but not idle, the heap is compacted at most once in this many rounds of ten seconds, so that a
+    /// load that keeps regrowing it is not paused again and again.
     /// </summary>
     private const int QuietRounds = 12;
 
@@ -92,8 +93,9 @@ internal static class IdleMemoryTrimmer
     }
 
     /// <summary>
-    /// Runs for one round, and collects the young generations after each tick in which garbage has accumulated and the runtime
-    /// did not collect by itself. Returns the bytes that were allocated during the round.
+    /// Runs for one round of five two-second ticks. After each tick in which the runtime did not collect by itself, it collects
+    /// the young generations if <c>QuietGarbage</c> bytes have accumulated. Returns the bytes that were allocated during the
+    /// round.
     /// </summary>
     private static async Task<long> CollectYoungAsync(CancellationToken stop)
     {

@@ -129,7 +129,8 @@ internal sealed class AppendStreamCodec
             return false;
         }
 
-        // Find the end first: a large frame arrives in pieces, and is copied only once, into one array for all its entries.
+        // Walk over the entries once without copying, to find the end of the frame. A large frame arrives in pieces, and is
+        // copied only when it is complete, into one array for all its entries.
         SequenceReader<byte> start = reader;
         for (ulong number = 0; number < count; number++)
         {

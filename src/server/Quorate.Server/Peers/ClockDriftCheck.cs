@@ -25,7 +25,10 @@ internal static class ClockDriftCheck
         }
     }
 
-    /// <summary>How far the peer's clock is ahead; null if the answer has no time.</summary>
+    /// <summary>
+    /// Returns how far the peer's clock is ahead of this member's, assuming that the peer read it halfway through the round trip.
+    /// The result is negative if it is behind, and null if the answer contains no valid time.
+    /// </summary>
     public static TimeSpan? Difference(byte[] answer, DateTimeOffset received, TimeSpan roundTrip)
     {
         try

@@ -14,7 +14,11 @@ namespace Quorate.Server.Peers;
 /// </summary>
 internal sealed class DatabaseReceiver
 {
-    /// <summary>The header of a request for the records of an <see cref="IncrementalCopy"/>, and of a body with them.</summary>
+    /// <summary>
+    /// In a request for a database, this header says that the requester accepts it as the page records of an
+    /// <see cref="IncrementalCopy"/>. In the request that delivers the database, it says that the body has this format, and is
+    /// not the plain file.
+    /// </summary>
     public const string PagesHeader = "X-Quorate-Pages";
 
     /// <summary>
@@ -22,7 +26,10 @@ internal sealed class DatabaseReceiver
     /// </summary>
     private const long SyncedAtOnce = 64L * 1024 * 1024;
 
-    /// <summary>How long a sender may send nothing, including the time it needs to commit its state.</summary>
+    /// <summary>
+    /// The transfer of a requested database fails if no data arrives for this long. That includes the time before the first byte,
+    /// in which the sender commits its applied entries to its database.
+    /// </summary>
     private static readonly TimeSpan s_idleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
@@ -53,8 +60,9 @@ internal sealed class DatabaseReceiver
     }
 
     /// <summary>
-    /// Waits for a database that is sent with a token, and stores it. Returns false if no transfer begins in time, or if it
-    /// breaks off.
+    /// Waits for the request that delivers a database with this token, and stores the database in <paramref name="target"/>.
+    /// Returns false if no transfer begins within <paramref name="patience"/>, or if it breaks off, is empty or malformed, or
+    /// cannot be stored.
     /// </summary>
     public async Task<bool> ReceiveAsync(string token, TimeSpan patience, IFile target, CancellationToken cancellation)
     {
@@ -71,7 +79,8 @@ internal sealed class DatabaseReceiver
         }
         catch (Exception error) when (error is TimeoutException or OperationCanceledException)
         {
-            // A transfer may have begun at the last moment. The lock makes sure that it is either accepted or refused.
+            // A transfer may have begun at the last moment. Withdraw the token, so that no later one matches. TrySetCanceled then
+            // races with TrySetResult in TryHandleAsync: if that has won, the transfer was accepted, and must be handled below.
             lock (_lock)
             {
                 _token = _token == token ? null : _token;
@@ -127,7 +136,10 @@ internal sealed class DatabaseReceiver
         return true;
     }
 
-    /// <summary>Returns the waiting receiver for a token, which can be used only once; null for any other token.</summary>
+    /// <summary>
+    /// If this is the token that <see cref="ReceiveAsync"/> waits for, uses it up and returns the source of the task on which
+    /// that method waits. Returns null for any other token.
+    /// </summary>
     private TaskCompletionSource<Arrival>? MatchToken(string token)
     {
         lock (_lock)

@@ -18,14 +18,16 @@ internal sealed class IncomingStream : IDisposable
     private readonly HttpMessageInvoker _client;
     private readonly TimeSpan _timeout;
 
-    /// <param name="settings">The handler of all other requests to peers.</param>
+    /// <param name="settings">
+    /// The HTTP handler for ordinary requests to peers. The stream creates its own handler with the same settings.
+    /// </param>
     /// <param name="timeout">How long the peer may be silent.</param>
     public IncomingStream(SocketsHttpHandler settings, TimeSpan timeout, TimeProvider time, CancellationToken stopped)
     {
         _timeout = timeout;
 
-        // Opening the connection may take longer than a read. If the handshake with a busy peer were abandoned early, the next
-        // attempt would only add to its work.
+        // Allow the connect timeout for opening the connection, if that is longer than the timeout of a read. If the TLS
+        // handshake with a busy peer were abandoned early, the next attempt would only add to the peer's work.
         _ended = new CancellationTokenSource(settings.ConnectTimeout > timeout ? settings.ConnectTimeout : timeout, time);
         _stopping = stopped.Register(_ended.Cancel);
         CancellationToken ended = _ended.Token;
@@ -33,7 +35,7 @@ internal sealed class IncomingStream : IDisposable
         {
             ConnectCallback = async (context, cancellation) =>
             {
-                // Closing the connection is the only way to end a blocking read.
+                // Close the connection when _ended is cancelled, because that is the only way to end a blocking read.
                 Stream connection = await settings.ConnectCallback!(context, cancellation).ConfigureAwait(false);
                 ended.Register(connection.Dispose);
                 _ended.CancelAfter(timeout);

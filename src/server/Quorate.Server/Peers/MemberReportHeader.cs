@@ -8,7 +8,10 @@ internal static class MemberReportHeader
 {
     public const string Name = "X-Quorate-Report";
 
-    /// <summary>A reverse proxy between members may allow only 4 KiB for all headers of a response.</summary>
+    /// <summary>
+    /// The size in bytes to which a report is reduced, before it is encoded in Base64. A reverse proxy between members may allow
+    /// only 4 KiB for all headers of a response.
+    /// </summary>
     private const int MaxBytes = 2048;
 
     /// <summary>
@@ -27,7 +30,10 @@ internal static class MemberReportHeader
         return report.ToByteString().ToBase64();
     }
 
-    /// <summary>Returns null if the header is missing or malformed: the list of members is still valid.</summary>
+    /// <summary>
+    /// Decodes the header. Returns null instead of throwing if it is missing or malformed, because the member list in the same
+    /// response is still valid.
+    /// </summary>
     public static ContactListResponse? Parse(string? text)
     {
         try

@@ -4,7 +4,10 @@ using Quorate.Raft;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>Encodes the stream of all messages except appends: each has its length in front (spec 04 §5.2).</summary>
+/// <summary>
+/// Encodes the general stream of Raft messages, in which each message follows its length in eight bytes (spec 04 §5.2). Appends
+/// use it only while their own stream (<see cref="AppendStreamCodec"/>) is not open.
+/// </summary>
 internal static class MessageStreamCodec
 {
     public const int MaxFrame = 512 * 1024 * 1024;

@@ -18,11 +18,15 @@ internal sealed class OutgoingStream : IDisposable
     private const int MaxUnflushed = 256 * 1024;
 
     /// <summary>
-    /// The most messages that a calling thread sends itself. Sending more would take longer than waking the stream's own thread.
+    /// A thread that calls <c>TrySend</c> writes the queue itself only if it has at most this many messages. Writing more would
+    /// take longer than waking the stream's own thread.
     /// </summary>
     private const int FewMessages = 8;
 
-    /// <summary>The maximum size in bytes of the entries in messages that the calling thread sends itself.</summary>
+    /// <summary>
+    /// A thread that calls <c>TrySend</c> writes the queue itself only if the Raft entries in it have at most this many bytes of
+    /// data.
+    /// </summary>
     private const int MaxOnCaller = 64 * 1024;
 
     private static readonly TimeSpan s_heartbeatInterval = TimeSpan.FromSeconds(5.0 / 3);
@@ -51,7 +55,10 @@ internal sealed class OutgoingStream : IDisposable
     private long _queuedBytes;
     private bool _isWriting;
 
-    /// <summary>Whether the stream's own thread has to write next.</summary>
+    /// <summary>
+    /// Whether the next write is left to the stream's own thread, so that callers of <c>TrySend</c> must not write. It is set at
+    /// first, when a heartbeat is due, when too much is queued for a caller, and when a write leaves data behind.
+    /// </summary>
     private bool _needsThread = true;
     private volatile bool _isClosed;
 
@@ -87,8 +94,8 @@ internal sealed class OutgoingStream : IDisposable
     }
 
     /// <summary>
-    /// Writes messages until the peer disconnects or opens a new stream instead. Throws a <see cref="TimeoutException"/> if the
-    /// peer receives nothing for five seconds (spec 04 §5.5).
+    /// Writes messages until the peer disconnects or this stream is disposed, for example because the peer has opened a new one.
+    /// Throws a <see cref="TimeoutException"/> if the socket accepts none of the pending data for five seconds (spec 04 §5.5).
     /// </summary>
     /// <param name="output">Direct access to the socket behind the writer; null if the listener does not offer it.</param>
     public async Task RunAsync(PipeWriter writer, DirectSocketWriter? output, TimeProvider time, CancellationToken aborted)

@@ -44,7 +44,7 @@ internal sealed class Peer : IAsyncDisposable
     private long _lastForeignId;
     private volatile string _lastFailure = "i/o timeout";
 
-    /// <param name="isRemote">Whether the server is not known as a member yet. It then only receives POST requests.</param>
+    /// <param name="isRemote">True for a server that is not a known member yet. It gets POST requests, but no streams.</param>
     public Peer(PeerTransport transport, ulong id, IReadOnlyList<string> urls, bool isRemote)
     {
         _transport = transport;
@@ -87,7 +87,9 @@ internal sealed class Peer : IAsyncDisposable
         set => Volatile.Write(ref _urls, value);
     }
 
-    /// <summary>The URL that worked last, or the next one to try.</summary>
+    /// <summary>
+    /// The peer URL for the next request, in the HTTP client's form. <c>SetInactive</c> moves on to the next one.
+    /// </summary>
     public string Url => ToHttp(UrlAt(Volatile.Read(ref _url)));
 
     /// <summary>When the peer connected; null if it is not connected. Its age is unaffected by clock changes.</summary>
@@ -102,7 +104,7 @@ internal sealed class Peer : IAsyncDisposable
 
     public void SetActive()
     {
-        // Zero means "not connected", so the timestamp must not be zero.
+        // Zero in _activeSince means "not connected", so set the lowest bit to keep the timestamp from being zero.
         long now = _transport.Time.GetTimestamp() | 1;
         Volatile.Write(ref _lastContact, now);
         if (Interlocked.CompareExchange(ref _activeSince, now, 0) == 0)
@@ -137,8 +139,8 @@ internal sealed class Peer : IAsyncDisposable
     private string ToHttp(string url) => url.Length > 0 ? _transport.Sockets.ToHttp(url) : "";
 
     /// <summary>
-    /// Queues a message on its stream, or for a POST request if there is no stream. Returns false if the queue is full and the
-    /// message was dropped. It is not posted instead, because it would then overtake the messages in the queue.
+    /// Queues a message on its stream, or for a POST request if there is no stream. Returns false if it was dropped, because the
+    /// queue is full or closed. It is not posted instead, because it could then overtake the messages in the queue.
     /// </summary>
     public bool TrySend(Message message)
     {
@@ -327,7 +329,8 @@ internal sealed class Peer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Every 4 s, logs why the peer is not connected, or measures the round-trip time. Records the smoothed time every 30 s.
+    /// Every 4 s, logs why the peer is not connected or, if it is connected, measures the round-trip time. About every 30 s, it
+    /// also records the smoothed round-trip time in a metric, and compares the peer's clock with this member's.
     /// </summary>
     private async Task ProbeAsync()
     {
@@ -462,8 +465,8 @@ internal sealed class Peer : IAsyncDisposable
 
     /// <summary>Passes all complete messages to the member, which handles them in one step.</summary>
     /// <param name="lineage">
-    /// The peer's lineage. It is checked for each delivery, because this member may learn its own lineage only after the stream
-    /// has opened.
+    /// The peer's lineage, which identifies the founding, restore or recovery that its data descends from. It is checked for each
+    /// delivery, because this member may learn its own lineage only after the stream has opened.
     /// </param>
     private void Deliver(ref ReadOnlySequence<byte> bytes, AppendStreamCodec? appends, Lineage? lineage)
     {

@@ -16,10 +16,13 @@ public sealed class PeerEndpoints
 {
     // The next four paths are Quorate's extensions to etcd's peer protocol.
 
-    /// <summary>Where a member that has lost its database receives another member's. Otherwise the path does not exist.</summary>
+    /// <summary>
+    /// The path at which a member that has lost its database receives the copy that it has requested from another member. Only
+    /// <see cref="DatabaseReceiver"/> serves it, during the member's start; <see cref="HandleAsync"/> answers it with 404.
+    /// </summary>
     internal const string DatabasePath = "/quorate/database";
 
-    /// <summary>Where a member that has lost its database requests another member's.</summary>
+    /// <summary>The path at which a member is asked for a copy of its database by a member that has lost its own.</summary>
     internal const string DatabaseRequestPath = "/quorate/database/request";
 
     /// <summary>The path at which a member receives a batch of database pages of a <see cref="PreCopy"/>.</summary>

@@ -10,7 +10,10 @@ internal sealed class PeerExitDetector
     private readonly HashSet<string> _refusing = [];
     private int _streams;
 
-    /// <summary>Whether a stream from the peer was open since its end was last reported.</summary>
+    /// <summary>
+    /// Whether a stream from the peer has ever opened, and <see cref="Refused"/> has not returned true since the last one did. So
+    /// a peer that never ran is not reported as stopped, and one stop is reported only once.
+    /// </summary>
     private bool _hasRun;
 
     public bool HasStream => Volatile.Read(ref _streams) > 0;

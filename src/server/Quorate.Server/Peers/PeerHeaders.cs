@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace Quorate.Server.Peers;
 
-/// <summary>HTTP headers in requests between members (spec 04 §3.1).</summary>
+/// <summary>The HTTP headers of requests and responses between members (spec 04 §3.1).</summary>
 internal static class PeerHeaders
 {
     public const string ServerFrom = "X-Server-From";
@@ -12,7 +12,7 @@ internal static class PeerHeaders
     public const string PeerUrls = "X-PeerURLs";
     public const string RaftTo = "X-Raft-To";
 
-    /// <summary>The applied index of the member that sends a list of members. etcd's members do not send it.</summary>
+    /// <summary>In a response to /members: the responder's applied index. Members that run Go etcd do not send it.</summary>
     public const string AppliedIndex = "X-Quorate-Applied-Index";
 
     /// <summary>
@@ -21,7 +21,10 @@ internal static class PeerHeaders
     /// </summary>
     public const string Lineage = "X-Quorate-History";
 
-    /// <summary>In a list of members: the ancestors of its sender's lineage.</summary>
+    /// <summary>
+    /// In a response to /members: the <c>Ancestors</c> of the responder's lineage, which are ids that identify the earlier
+    /// clusters that its data comes from. They are hexadecimal, and separated by spaces.
+    /// </summary>
     public const string Ancestors = "X-Quorate-Ancestors";
 
     /// <summary>
@@ -29,18 +32,21 @@ internal static class PeerHeaders
     /// </summary>
     public const string Standing = "X-Quorate-Standing";
 
-    /// <summary>In a list of members: the settings of its sender that should be the same on all members.</summary>
+    /// <summary>
+    /// In a response to /members: the responder's values of the settings that should be the same on all members.
+    /// </summary>
     public const string Settings = "X-Quorate-Settings";
 
-    /// <summary>In a list of members: the storage quota of its sender, in bytes.</summary>
+    /// <summary>In a response to /members: the responder's storage quota, in bytes.</summary>
     public const string Quota = "X-Quorate-Quota";
 
     /// <summary>
-    /// In a list of members: the bytes that the sender can still use on its disk. It is sent only if they are few.
+    /// In a response to /members: the bytes that the responder can still use on its disk, or 0 while its writes wait for space.
+    /// It is sent only if the disk is nearly full.
     /// </summary>
     public const string DiskLow = "X-Quorate-Disk-Low";
 
-    /// <summary>In a list of members: present if its sender has diverged from the cluster.</summary>
+    /// <summary>In a response to /members: present if the responder has found that its data differs from the cluster's.</summary>
     public const string Diverged = "X-Quorate-Diverged";
 
     /// <summary>
@@ -51,7 +57,10 @@ internal static class PeerHeaders
     /// <summary>Why a promotion was refused: gRPC code, text and advice, each escaped as in a URL, separated by spaces.</summary>
     public const string Refusal = "X-Quorate-Refusal";
 
-    /// <summary>A random token in a request for a database. The transfer of the database has to contain it.</summary>
+    /// <summary>
+    /// A random token that a member sends when it requests a copy of a database. It accepts only a transfer that repeats the
+    /// token in this header.
+    /// </summary>
     public const string DatabaseToken = "X-Quorate-Database-Token";
 
     /// <summary>The value of the header X-Min-Cluster-Version, which is the same in every etcd version.</summary>
@@ -65,7 +74,7 @@ internal static class PeerHeaders
     public static ulong? NumberOf(HttpResponseMessage response, string header, NumberStyles style) =>
         ulong.TryParse(TextOf(response, header), style, CultureInfo.InvariantCulture, out ulong number) ? number : null;
 
-    /// <summary>Returns the cluster id of a response; null if it does not come from a member of any cluster.</summary>
+    /// <summary>Returns the cluster id in the headers of a response; null if it is missing or malformed.</summary>
     public static ulong? ClusterIdOf(HttpResponseMessage response) =>
         NumberOf(response, ClusterId, NumberStyles.AllowHexSpecifier);
 

@@ -7,7 +7,10 @@ namespace Quorate.Server.Peers;
 /// <summary>Reads requests and writes responses for the handlers of <see cref="PeerEndpoints"/>.</summary>
 internal static class PeerHttpHelpers
 {
-    /// <summary>The maximum size of a Raft message, in bytes.</summary>
+    /// <summary>
+    /// The maximum size in bytes of a Raft message in a POST request, not counting the database that follows a snapshot's
+    /// message. Messages on streams have a higher limit.
+    /// </summary>
     public const int MaxMessage = 64 * 1024 * 1024;
 
     /// <summary>The maximum size of a request about a lease or a hash, in bytes.</summary>

@@ -20,13 +20,16 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
     private static readonly TimeSpan s_versionLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan s_downgradeLimit = TimeSpan.FromSeconds(10);
 
-    /// <summary>The time limit for requests to the leader that wait for a commit.</summary>
+    /// <summary>The time limit for asking the leader to promote a learner, which it answers only after a commit.</summary>
     private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15);
 
     /// <summary>The time limit for the hash of a whole store.</summary>
     private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
-    /// <summary>The reason for each URL at which the last request has failed.</summary>
+    /// <summary>
+    /// The error of the last request to each peer URL, if it got no response or an unusable one. The next response from that URL
+    /// removes the entry.
+    /// </summary>
     private readonly ConcurrentDictionary<string, Exception> _failures = new();
 
     public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
@@ -70,7 +73,8 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             HttpStatusCode.NotFound => null,
             HttpStatusCode.RequestTimeout => throw EtcdErrors.TimedOutWaitingForApply,
 
-            // A proxy between the members may pass only etcd's paths.
+            // A proxy between the members may refuse the path for batches of renewals, which only Quorate has. Treat that like
+            // the 404 of a leader that lacks the path.
             HttpStatusCode.Forbidden or HttpStatusCode.MethodNotAllowed when path == RenewalBatch.Path => null,
             _ => throw new HttpRequestException(Encoding.UTF8.GetString(body)),
         }, failure => throw failure, cancellation);
@@ -100,7 +104,8 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             Body = ("application/json", Encoding.ASCII.GetBytes(request)),
         };
 
-        // Older patch releases do not check the request's cluster id, but they send their own.
+        // Older patch releases of etcd do not check the request's cluster id, but they send their own. So ignore a hash that
+        // comes with the id of another cluster.
         return AskAsync<KeyHash?>(member.PeerUrls, query, (response, body) =>
             response.IsSuccessStatusCode && (PeerHeaders.ClusterIdOf(response) ?? clusterId) == clusterId
                 ? ReadHash(body, revision)
@@ -147,7 +152,7 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
 
     /// <summary>Sends a query to one URL after another, until one gives a usable answer.</summary>
     /// <param name="read">Converts a response and its body. If it finds them malformed, the next URL is tried.</param>
-    /// <param name="otherwise">Receives the last error if no URL is left.</param>
+    /// <param name="otherwise">Called with the last error if all URLs have failed. It returns the result, or throws.</param>
     private async Task<T> AskAsync<T>(IReadOnlyList<string> urls, Query query, Func<HttpResponseMessage, byte[], T> read,
         Func<Exception, T> otherwise, CancellationToken cancellation)
     {

@@ -16,7 +16,7 @@ namespace Quorate.Server.Peers;
 /// </summary>
 public sealed partial class PeerTransport
 {
-    /// <summary>How long a member may take to answer the request for its database. After that, another member is asked.</summary>
+    /// <summary>How long a peer may take to answer a request for its database, or to accept the delivery of one.</summary>
     private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3);
 
     /// <summary>How long a member may take to start sending its database.</summary>
@@ -81,7 +81,7 @@ public sealed partial class PeerTransport
         });
         try
         {
-            // The member has repeated its request, and no longer accepts the previous copy.
+            // If a copy to this member is still running, cancel it: its new request has replaced that copy's token.
             before?.Cancel();
         }
         catch (ObjectDisposedException)

@@ -54,7 +54,7 @@ public sealed partial class PeerTransport : IPeerTransport
         set => _identity = value;
     }
 
-    /// <summary>A connection to a peer is closed if nothing is received for this time.</summary>
+    /// <summary>How long a stream from a peer may be silent, and how long a posted message or a probe may take.</summary>
     public TimeSpan ReadTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     public bool IsStarted => _handler is not null;

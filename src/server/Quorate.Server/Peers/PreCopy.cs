@@ -36,30 +36,42 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// </summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
 
-    /// <summary>The number of bytes that are read in one transaction.</summary>
+    /// <summary>A part of the copy, which is read in one read transaction, ends once it has this many bytes.</summary>
     private const int PartSize = 512 << 10;
 
-    /// <summary>The number of bytes that the receiver syncs and confirms at once.</summary>
+    /// <summary>
+    /// A request with pages ends once it has this many bytes. The receiver syncs and confirms each request as a whole.
+    /// </summary>
     private const int RequestSize = 8 << 20;
 
     private const string Replaced = "this member's database was replaced";
 
     private static readonly TimeSpan s_recent = TimeSpan.FromSeconds(5);
 
-    /// <summary>The first attempts fail at a member that is just starting, so the pause after a failure begins short.</summary>
+    /// <summary>
+    /// The pause after the first failed attempt to copy. It doubles with each further failure, and begins short because attempts
+    /// also fail while the receiver is just starting.
+    /// </summary>
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _turn = new(1);
     private readonly TimeProvider _time = transport.Time;
 
-    /// <summary>The last attempt. Its result is the time at which the receiver became ready, or null if it did not.</summary>
+    /// <summary>
+    /// The running or last attempt to copy. Its result is the timestamp at which the receiver had all pages or turned out not to
+    /// support such a copy. It is null if the attempt ended before that. <see cref="Prepare"/> resets it to a null result when it
+    /// returns true.
+    /// </summary>
     private Task<long?> _attempt = Task.FromResult<long?>(null);
     private volatile Session? _session;
     private long _needed;
     private TimeSpan _pause = s_firstPause;
 
-    /// <summary>Whether the receiver has a copy to finish. If not, it needs the snapshot in etcd's form.</summary>
+    /// <summary>
+    /// Whether a copy has begun and has not been finished or given up. If so, the snapshot is sent with
+    /// <see cref="FinishAsync"/>. If not, it is sent with the whole database, as etcd does.
+    /// </summary>
     public bool HasBegun => _session is not null;
 
     public string? Progress => _session?.Progress.Text;
@@ -143,7 +155,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
     }
 
-    /// <summary>Stops tracking commits for a copy that has made no progress for long, or whose receiver was removed.</summary>
+    /// <summary>
+    /// Gives up the copy if the receiver has confirmed nothing for <see cref="Lifetime"/>, or was removed, or this member stops.
+    /// The database then no longer tracks changed pages for it.
+    /// </summary>
     public async Task ExpireAsync()
     {
         await _turn.WaitAsync().ConfigureAwait(false);
@@ -229,7 +244,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }).ConfigureAwait(false);
         if (status is >= HttpStatusCode.Ambiguous and < HttpStatusCode.InternalServerError and not HttpStatusCode.Conflict)
         {
-            // Members of etcd and of Quorate 0.1.0 do not have the path, and a proxy between members may refuse it.
+            // A status of 3xx or 4xx means that the receiver cannot take pages: Go etcd and Quorate 0.1.0 do not have the path,
+            // and a proxy between members may refuse it. The exception is 409, with which a receiver that has the path says that
+            // it lacks this copy's file.
             EndSession();
             return false;
         }
@@ -241,7 +258,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         return hasMore;
     }
 
-    /// <summary>Like <see cref="ReadPart"/>, but the last part completes the file.</summary>
+    /// <summary>
+    /// Reads the next pages into the session's buffer, and returns whether more follow. To the last part it adds the database's
+    /// meta pages, which complete the receiver's file.
+    /// </summary>
     private bool ReadRest(Session session, BoltReadTransaction state)
     {
         bool hasMore = ReadPart(session, state);
@@ -287,7 +307,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
         else if (response.StatusCode == HttpStatusCode.Conflict)
         {
-            // The receiver does not have the file of this copy, so the next attempt must begin a new one.
+            // The receiver cannot continue this copy, for example because it no longer has the file. The next attempt must begin
+            // a new one.
             EndSession();
         }
         else if (response.StatusCode == HttpStatusCode.InsufficientStorage)
@@ -328,7 +349,10 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
 
         public long Requests { get; set; }
 
-        /// <summary>The timestamp of the last confirmation, or of the beginning.</summary>
+        /// <summary>
+        /// The timestamp at which the receiver last confirmed a request or, before that, at which the copy began. The copy
+        /// expires <see cref="Lifetime"/> after it.
+        /// </summary>
         public long Active { get; set; }
 
         /// <summary>The number of bytes that the receiver has confirmed.</summary>

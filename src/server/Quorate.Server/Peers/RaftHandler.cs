@@ -93,7 +93,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
             return;
         }
 
-        // The response has no end, and may be idle for a long time.
+        // Turn off Kestrel's minimum data rate, because the response has no end, and may be idle for a long time.
         if (context.Features.Get<IHttpMinResponseDataRateFeature>() is { } rate)
         {
             rate.MinDataRate = null;

@@ -9,7 +9,10 @@ namespace Quorate.Server.Peers;
 /// <summary>Checks that the sender of a request to a peer URL belongs to the cluster of this member.</summary>
 internal sealed class SenderCheck(IPeerHandler handler, PeerTransport transport)
 {
-    /// <summary>Checks whether the sender's version and cluster are compatible with this member (spec 04 §3.2).</summary>
+    /// <summary>
+    /// Returns whether the sender's version, cluster id and lineage (the history of its data) are compatible with this member's
+    /// (spec 04 §3.2). If they are not, it has responded with status 412.
+    /// </summary>
     public async Task<bool> IsCompatibleAsync(HttpContext context)
     {
         SetClusterId(context);

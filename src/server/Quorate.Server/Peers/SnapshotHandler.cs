@@ -110,7 +110,8 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
             (isSaved ? metrics.SnapshotsReceived(message.From) : metrics.SnapshotReceiveFailures(message.From)).Add();
         }
 
-        // Pass the snapshot to the core only after its database is stored durably.
+        // The database is now stored durably, so the snapshot may be passed to Raft, unless it is addressed to another member or
+        // comes from a removed one.
         if (!transport.MayReceive(message))
         {
             await ErrorAsync(context, 500, "failed to process raft message (mismatch or removed member)");

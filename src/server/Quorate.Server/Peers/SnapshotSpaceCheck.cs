@@ -9,13 +9,15 @@ namespace Quorate.Server.Peers;
 internal sealed class SnapshotSpaceCheck(IFileSystem files, string directory, TimeProvider time)
 {
     /// <summary>
-    /// After a transfer has filled the disk, the next one needs this many more free bytes than that one had at its start.
+    /// After a transfer has filled the disk, the next one needs this many more free bytes than the failed one had at its start,
+    /// unless its announced size is clearly smaller than that space.
     /// </summary>
     private const long Step = 16 << 20;
 
     /// <summary>
-    /// A disk may hold more than it reports, if it compresses or has space reserved for root. So a transfer is tried anyway after
-    /// this time, and after <see cref="s_laterTrials"/> once one has failed.
+    /// A disk may hold more than it reports, if it compresses or has space reserved for root. So a transfer is allowed anyway
+    /// once transfers have been refused for this long. If one has filled the disk since the last success,
+    /// <see cref="s_laterTrials"/> applies instead.
     /// </summary>
     private static readonly TimeSpan s_firstTrial = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan s_laterTrials = TimeSpan.FromMinutes(15);
@@ -25,7 +27,9 @@ internal sealed class SnapshotSpaceCheck(IFileSystem files, string directory, Ti
     private long _refusedSince;
     private volatile string? _refusal;
 
-    /// <summary>Why the last transfer was refused; null if it was not.</summary>
+    /// <summary>
+    /// Why the last call of <see cref="TryBegin"/> refused a transfer; null if it allowed one, or was never called.
+    /// </summary>
     public string? Refusal => _refusal;
 
     /// <summary>Returns whether a transfer may begin.</summary>
@@ -45,7 +49,10 @@ internal sealed class SnapshotSpaceCheck(IFileSystem files, string directory, Ti
         return false;
     }
 
-    /// <summary>Records the outcome of a transfer.</summary>
+    /// <summary>
+    /// Records the outcome of a transfer. If it has filled the disk, later ones need more free space than it had. A success
+    /// removes that requirement.
+    /// </summary>
     /// <param name="error">Null if the database was stored.</param>
     public void End(Exception? error)
     {

@@ -91,7 +91,7 @@ internal sealed class StagedDatabase : IDisposable
         }
     }
 
-    /// <summary>Deletes the file, if there is one.</summary>
+    /// <summary>Deletes the partly received database, if there is one, and stops reporting its progress.</summary>
     public void Discard()
     {
         lock (_lock)

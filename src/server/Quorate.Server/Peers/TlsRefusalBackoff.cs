@@ -11,8 +11,8 @@ namespace Quorate.Server.Peers;
 internal sealed class TlsRefusalBackoff(TimeProvider time)
 {
     /// <summary>
-    /// The two streams make this many attempts in about a second. That is long enough to replace a certificate and its key, which
-    /// do not match for a moment.
+    /// The backoff begins after this many refused handshakes. The two streams to a peer make this many attempts in about a
+    /// second. That is long enough for an operator to replace a certificate and its key, which do not match for a moment.
     /// </summary>
     private const int ToleratedRefusals = 20;
 
@@ -35,8 +35,9 @@ internal sealed class TlsRefusalBackoff(TimeProvider time)
     }
 
     /// <summary>
-    /// Called when a stream opens in either direction. So a peer whose certificates were repaired ends the pause as soon as it
-    /// connects to this member.
+    /// Ends the backoff. It is called when a stream opens in either direction, so a peer whose certificates were repaired ends
+    /// the pause as soon as it connects to this member. It is also called when the peer's port refuses a connection, as during a
+    /// restart.
     /// </summary>
     public void Reset() => Interlocked.Exchange(ref _refusals, 0);
 

@@ -14,8 +14,8 @@ internal sealed class TransferProgress(PeerTransport transport, ulong peer, bool
     private volatile string? _text;
 
     /// <summary>
-    /// A sentence for the member's status. It is null until the first log line, and again when the copy has reported nothing for
-    /// three intervals.
+    /// The progress as of the last log line, as a sentence for the member's status. It is null before the first line, when the
+    /// last one is 30 seconds old, and after disposal.
     /// </summary>
     public string? Text => transport.Time.GetElapsedTime(Volatile.Read(ref _logged)) < 3 * s_interval ? _text : null;
 

@@ -34,7 +34,8 @@ internal sealed class UnixSocketUrls
     }
 
     /// <summary>
-    /// Returns a callback that connects to sockets, and to all other hosts with the given callback or in the default way.
+    /// Returns a connect callback for the HTTP client. For a host name that <see cref="ToHttp"/> has invented, it connects to the
+    /// Unix socket. For all other hosts it calls <paramref name="toHosts"/> or, if that is null, connects in the default way.
     /// </summary>
     public Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>> Before(
         Func<SocketsHttpConnectionContext, CancellationToken, ValueTask<Stream>>? toHosts) => (context, cancellation) =>

@@ -18,7 +18,10 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How long records are collected after a write, so that a busy member makes few system calls.</summary>
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>How long a start or a stop waits for the output, and how soon a failed write is retried.</summary>
+    /// <summary>
+    /// How long <see cref="FindErrorAsync"/> and <see cref="DisposeAsync"/> wait for the output. It is also the time after which
+    /// the line that reports lost records is tried again, if no new record arrives.
+    /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
@@ -58,7 +61,10 @@ internal sealed class AuditLog : IAsyncDisposable
         return _opened.Task.IsCompleted ? await _opened.Task.ConfigureAwait(false) : null;
     }
 
-    /// <param name="leaseKeys">Deleted keys to list in place of those of the record, in as many lines as they need.</param>
+    /// <param name="leaseKeys">
+    /// The keys that the end of a lease has deleted, if they are too many for one record. They replace the keys of the call, in
+    /// as many lines as they need.
+    /// </param>
     public void Add(FinishedCall call, int weight, IReadOnlyList<byte[]>? leaseKeys = null)
     {
         lock (_lock)

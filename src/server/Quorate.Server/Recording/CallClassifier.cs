@@ -10,14 +10,17 @@ namespace Quorate.Server.Recording;
 /// </summary>
 internal sealed class CallClassifier(RpcEffect effect)
 {
-    /// <summary>Whether a change can take effect although its call has ended in this way.</summary>
+    /// <summary>
+    /// Whether a call that has ended with this status may still have changed something, because the status only says that the
+    /// caller or the member gave up waiting for the outcome.
+    /// </summary>
     public static bool IsUncertain(Status status) =>
         status.StatusCode is StatusCode.Cancelled or StatusCode.DeadlineExceeded or StatusCode.Unavailable;
 
     /// <summary>Returns the kinds of a call, except for whether it was slow.</summary>
     /// <param name="intent">What <see cref="IntentOf"/> has returned.</param>
     /// <param name="isApplied">Whether its change is known to have taken effect.</param>
-    /// <param name="isProposed">Whether its change may have entered the log.</param>
+    /// <param name="isProposed">Whether its change was proposed, and so may have entered the Raft log.</param>
     public CallKinds KindsOf(CallKinds intent, RecordedAccess[] keys, Status status, bool isApplied, bool isProposed)
     {
         if (effect == RpcEffect.Login && status.StatusCode == StatusCode.OK)

@@ -10,8 +10,8 @@ namespace Quorate.Server.Recording;
 /// </summary>
 /// <param name="weight">The memory that the records may still use after the oldest were discarded, in bytes.</param>
 /// <param name="collapses">
-/// Whether to merge old records before any is discarded: of calls that repeat each other, only the last is kept, with their
-/// number. So a frequent heartbeat displaces only its own records.
+/// Whether to merge old records before any is discarded: of calls that repeat each other, only the last is kept, with the number
+/// of repeats. So a client that writes the same key again and again does not displace the records of other calls.
 /// </param>
 internal sealed class CallRecordBuffer(Kind kind, int weight, bool collapses = false)
 {

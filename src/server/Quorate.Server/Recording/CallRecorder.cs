@@ -33,8 +33,8 @@ internal sealed class CallRecorder
     public RecentCalls Recent { get; }
 
     /// <summary>
-    /// Keeps a record unless its <c>Kinds</c> are empty. It also writes it to the audit log, unless the only thing notable about
-    /// the call is that it was slow.
+    /// Adds a record to the recent calls, unless its <c>Kinds</c> are empty. It also writes the record to the audit log, unless
+    /// the only thing notable about the call is that it was slow.
     /// </summary>
     /// <param name="result">The result of the call, if it has one.</param>
     public void Keep(FinishedCall call, object? result = null)

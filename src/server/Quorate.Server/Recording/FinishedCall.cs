@@ -12,7 +12,10 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
 {
     public CallKinds Kinds { get; init; }
 
-    /// <summary>Whether the call has changed something, or has tried to.</summary>
+    /// <summary>
+    /// Whether the call is a write or an administrative call, whatever its outcome. That includes a transaction that went through
+    /// the Raft log but selected a branch without writes.
+    /// </summary>
     public bool IsWrite { get; init; }
 
     /// <summary>
@@ -24,7 +27,8 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
     public DateTime Time { get; set; }
 
     /// <summary>
-    /// The <c>Stopwatch</c> timestamp at which the call ended, which saves reading that clock again; 0 if it is not known.
+    /// The <c>Stopwatch</c> timestamp at which the call ended, so that the load statistics need not read that clock again; 0 if
+    /// it is not known.
     /// </summary>
     public long Ended { get; init; }
 
@@ -47,8 +51,8 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
     public (TimeSpan Queue, TimeSpan Commit, TimeSpan Apply) Phases { get; init; }
 
     /// <summary>
-    /// Whether the call has revoked a lease, or stands for its expiry. Its keys are then those of the lease, which no request has
-    /// named.
+    /// Whether the record is of a request to revoke a lease, successful or not, or of a lease's expiry. Its keys are then those
+    /// of the lease, which no request has named.
     /// </summary>
     public bool EndsLease => Method is "LeaseRevoke" or "LeaseExpire";
 

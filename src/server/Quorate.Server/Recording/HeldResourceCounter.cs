@@ -14,7 +14,9 @@ namespace Quorate.Server.Recording;
 /// Counts, for one report, the connections, streams, calls, watchers and leases that each caller currently has at this member. A
 /// connection that several users share counts for the latest of them.
 /// </summary>
-/// <param name="reader">The user who may see only what it holds itself; null for all.</param>
+/// <param name="reader">
+/// The user for whom the report is made, if that user may see only their own resources; null to count those of all users.
+/// </param>
 internal sealed class HeldResourceCounter(string? reader)
 {
     /// <summary>

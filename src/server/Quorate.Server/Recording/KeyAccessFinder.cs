@@ -11,11 +11,16 @@ namespace Quorate.Server.Recording;
 /// <summary>Finds the keys that a call has read and written.</summary>
 internal static class KeyAccessFinder
 {
-    /// <summary>The most keys that a record lists. Kubernetes attaches up to 1,000 events to one lease.</summary>
+    /// <summary>
+    /// The most keys that one record lists. It is enough for the 1,000 events that Kubernetes attaches to one lease at most.
+    /// </summary>
     public const int MaxListed = 1024;
 
     /// <param name="request">A client's request, or what was proposed for it.</param>
-    /// <param name="result">A message or a <see cref="LazyResponse"/>. If it is null, all that was requested is listed.</param>
+    /// <param name="result">
+    /// The response: a message or a <see cref="LazyResponse"/>. If it is null, it is unknown which branch of a transaction ran,
+    /// so the keys of both are listed.
+    /// </param>
     public static RecordedAccess[] Of(object? request, object? result)
     {
         var lazy = result as LazyResponse;
@@ -37,7 +42,10 @@ internal static class KeyAccessFinder
         };
     }
 
-    /// <summary>Lists the keys of a lease or, if they are too many, one range that contains them.</summary>
+    /// <summary>
+    /// Lists the keys of a lease as deletions or, if they are more than <see cref="MaxListed"/>, one range that contains them.
+    /// They are counted as deleted only if <paramref name="isDeleted"/> is true.
+    /// </summary>
     public static RecordedAccess[] OfLease(IReadOnlyList<byte[]> keys, bool isDeleted)
     {
         int each = isDeleted ? 1 : 0;

@@ -17,7 +17,7 @@ internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, Etcd
         [("etcd-server-ssl", "https"), ("etcd-server", "http")];
 
     /// <summary>Returns the members in the format of --initial-cluster.</summary>
-    /// <exception cref="IOException">There are no records, or this member is not among them.</exception>
+    /// <exception cref="IOException">No usable SRV records were found, or this member is not among them.</exception>
     public async Task<string> FindAsync(CancellationToken cancellation)
     {
         const string Failure = "error setting up initial cluster";
@@ -84,7 +84,10 @@ internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, Etcd
         return members;
     }
 
-    /// <summary>Returns the announced URL of this member that has the same address and port; null if there is none.</summary>
+    /// <summary>
+    /// Returns the advertised peer URL of this member that leads to this host and port: its port is equal, and its host has the
+    /// same name or shares an IP address. Returns null if there is none.
+    /// </summary>
     private async Task<EtcdUrl?> FindOwnUrlAsync(string host, int port, CancellationToken cancellation)
     {
         IPAddress[] there = await AddressesAsync(host, cancellation).ConfigureAwait(false);

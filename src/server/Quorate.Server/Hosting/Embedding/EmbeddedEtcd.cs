@@ -45,7 +45,7 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
         {
             if (_cancelled.IsCancellationRequested || _starting is { IsFaulted: true })
             {
-                // The member has stopped or failed to start, and starts anew.
+                // An earlier start was stopped, cancelled or has failed. Forget it, so that BindPorts begins a new one.
                 (_cancelled, _hostStarts, _starting, _clientUrls) = (new(), new(), null, null);
             }
         }
@@ -92,8 +92,8 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
     }
 
     /// <summary>
-    /// Stops the host when the member stops by itself, because it was removed from the cluster or its disk has failed. The exit
-    /// code is that of the program etcd.
+    /// Stops the host when the member stops by itself. Like the program etcd, the process then exits with code 0 if the member
+    /// was removed from the cluster, and with 1 if it has failed.
     /// </summary>
     private async Task WatchAsync(EtcdServer server)
     {

@@ -107,7 +107,10 @@ public sealed class FeatureGates
         return null;
     }
 
-    /// <summary>Returns the name of each item, and its value if it has one.</summary>
+    /// <summary>
+    /// Splits a value of --feature-gates at its commas. Each item becomes an array with the gate's name and, if the item has an
+    /// equals sign, the text after it.
+    /// </summary>
     private static IEnumerable<string[]> Split(string text) =>
         text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
             .Select(item => item.Split('=', 2, StringSplitOptions.TrimEntries));

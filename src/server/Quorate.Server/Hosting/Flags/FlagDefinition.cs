@@ -10,16 +10,24 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     /// <summary>The key in a configuration file, with dots between sections; null if a file cannot set the flag.</summary>
     public string? FileKey { get; init; }
 
-    /// <summary>Whether only a configuration file can set it (spec 06 §3.3).</summary>
+    /// <summary>Whether the setting exists only in a configuration file, and not on the command line (spec 06 §3.3).</summary>
     public bool IsFileOnly { get; init; }
 
-    /// <summary>Whether Go etcd lacks the flag. On the command line, such a flag overrides its environment variable.</summary>
+    /// <summary>
+    /// Whether Go etcd lacks the flag. If such a flag is set both on the command line and by its environment variable, the
+    /// command line wins. For etcd's own flags, that is an error.
+    /// </summary>
     public bool IsOnlyInQuorate { get; init; }
 
-    /// <summary>What an integer flag counts, if that is a size or a time.</summary>
+    /// <summary>
+    /// The unit of an integer flag that is a size or a time, such as bytes or milliseconds; null for other flags.
+    /// </summary>
     public IntegerFlagUnit? Unit { get; init; }
 
-    /// <summary>Replaces the check of <see cref="Kind"/>. Returns why a value is invalid; null if it is valid.</summary>
+    /// <summary>
+    /// A function that returns why a value is invalid, or null if it is valid. If it is set, it replaces the usual check for the
+    /// flag's <see cref="Kind"/>.
+    /// </summary>
     public Func<string, string?>? Validate { get; init; }
 
     /// <summary>The name of the environment variable with the same effect.</summary>

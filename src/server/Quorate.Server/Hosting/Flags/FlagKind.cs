@@ -11,6 +11,6 @@ internal enum FlagKind
     Urls,
     List,
 
-    /// <summary>Like <see cref="Urls"/>, but in every form that clients accept.</summary>
+    /// <summary>A comma-separated list of endpoints, each in any form that clients accept, such as a URL or host:port.</summary>
     Endpoints,
 }

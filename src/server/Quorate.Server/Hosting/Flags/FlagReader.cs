@@ -16,7 +16,9 @@ internal sealed class FlagReader(string group, IReadOnlyDictionary<string, strin
     /// </summary>
     public const string NoKey = "";
 
-    /// <summary>Declares flags that Go etcd does not have, under the same heading.</summary>
+    /// <summary>
+    /// A reader for the same heading of the help text, which marks the flags that it declares as absent from Go etcd.
+    /// </summary>
     public FlagReader OnlyInQuorate => new(group, values, declared, isOnlyInQuorate: true);
 
     public Flag<string> Text(string name, string defaultValue, string help, string? key = null,

@@ -53,7 +53,8 @@ internal sealed class JoinFlags(FlagReader flags)
         bool usesTls = files.Any(file => file.Value.Length > 0) || InsecureSkipTlsVerify.Value || own.AutoTls.Value
             || own.Secret.IsEnforced || Endpoints.Value.Any(ClientEndpoint.IsHttps);
 
-        // A complete URL keeps its spelling, because it is compared with the URLs that members advertise.
+        // An endpoint that is already a valid etcd URL keeps its spelling, because it is compared with the URLs that members
+        // advertise. The others are rebuilt from their scheme, host and port.
         return EtcdUrl.ParseList(string.Join(',', Endpoints.Value.Select(ClientEndpoint.Parse).Select(endpoint =>
             EtcdUrl.GetValidationError($"{endpoint}") is null
                 ? $"{endpoint}"

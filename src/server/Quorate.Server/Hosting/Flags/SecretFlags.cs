@@ -23,6 +23,8 @@ internal sealed class SecretFlags(FlagReader flags)
 
     public bool IsUsed => File.Value.Length > 0;
 
-    /// <summary>Whether the member listens only with TLS.</summary>
+    /// <summary>
+    /// Whether the member has a cluster secret and no --cluster-secret-allow-http, so that its peer and client URLs must use TLS.
+    /// </summary>
     public bool IsEnforced => IsUsed && !AllowsHttp.Value;
 }

@@ -31,7 +31,10 @@ internal sealed class AddressedMemberIds(TimeProvider time)
         }
     }
 
-    /// <param name="receiver">The header of a request that names its receiver, if there is one.</param>
+    /// <param name="receiver">
+    /// The X-Raft-To header of a peer's request: the id of the member that it is for, in hexadecimal. A missing or malformed
+    /// value is ignored.
+    /// </param>
     public void Record(string? receiver)
     {
         if (!ulong.TryParse(receiver, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))

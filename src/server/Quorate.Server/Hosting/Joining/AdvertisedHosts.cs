@@ -8,10 +8,16 @@ namespace Quorate.Server.Hosting.Joining;
 /// same URLs while DNS is down.
 /// </summary>
 /// <param name="Address">The chosen address of this host; null if the flags made a choice unnecessary.</param>
-/// <param name="Names">The names of its certificates that it announces.</param>
+/// <param name="Names">
+/// The host names that the member advertises instead of an IP address, each with the address and port that it stands for. The
+/// member's certificates cover these names.
+/// </param>
 internal sealed record AdvertisedHosts(IPAddress? Address, IReadOnlyList<(IPEndPoint Listener, string Name)> Names)
 {
-    /// <summary>Whether this host resolves the name in the peer URL to a loopback address. This is not stored.</summary>
+    /// <summary>
+    /// Whether this host resolves the name chosen for the peer URL to 127.0.1.1, as Debian does with its own host name. The
+    /// member then cannot test that URL by calling it. This property is not stored.
+    /// </summary>
     public bool PeerNameIsLoopbackHere { get; init; }
 
     /// <summary>Returns the choices of the last start. Malformed lines are ignored.</summary>

@@ -35,13 +35,18 @@ internal static class CertificateHostName
             }
         }
 
-        // No name resolves to this host, but a new host's name may appear in DNS late. If the certificate covers exactly one of
-        // several names in --join, and that name does not resolve yet, it must be this member's.
+        // No name resolves to this host alone, but a new host's name may appear in DNS late. If no name is known from the last
+        // start, the certificate covers exactly one of several names in --join, and that name does not resolve yet, take it as
+        // this member's.
         return last is null && joined.Count > 1 && joined.Where(certificate.Match).ToArray() is [string only]
             && await resolve(only).ConfigureAwait(false) is [] ? only : null;
     }
 
-    /// <summary>Returns why other members would refuse the certificate at each of these URLs; null if they would not.</summary>
+    /// <summary>
+    /// Returns an error if this member's certificate cannot be read, or covers the host of none of these URLs. Returns null if it
+    /// covers one, or if names do not matter: TLS is not configured, certificates are not verified, or one of the URLs is not
+    /// https.
+    /// </summary>
     public static string? GetError(TlsFiles tls, IReadOnlyList<EtcdUrl> urls)
     {
         if (!tls.IsConfigured || tls.TrustsAnyServer || urls.Any(url => url.Scheme != "https"))

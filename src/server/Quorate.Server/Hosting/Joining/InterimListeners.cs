@@ -29,7 +29,8 @@ internal sealed class InterimListeners(HttpListeners listeners, BoundSockets soc
     private EtcdUrl[] _unbound = [];
 
     /// <summary>
-    /// Listeners on 127.0.0.1 that replace the closed ones on 0.0.0.0, so that local probes and tools still reach a spare.
+    /// The URLs on 127.0.0.1 at which a spare (a member that waits until the cluster needs another voter) listens after it has
+    /// closed its client ports on 0.0.0.0, so that local probes and tools still reach it.
     /// </summary>
     private EtcdUrl[] _standIns = [];
     private volatile bool _isSpare;
@@ -148,7 +149,8 @@ internal sealed class InterimListeners(HttpListeners listeners, BoundSockets soc
             return HttpEndpoints.TextAsync(context, StatusCodes.Status503ServiceUnavailable, $"{Reason}\n");
         }
 
-        // Before /livez existed, liveness probes asked for /health?serializable=true.
+        // Before /livez existed, liveness probes asked for /health?serializable=true, so that request is answered as healthy.
+        // Plain /health asks for readiness, and fails.
         return context.Request.Query["serializable"] == "true"
             ? HttpEndpoints.TextAsync(context, StatusCodes.Status200OK, """{"health":"true","reason":""}""")
             : HttpEndpoints.TextAsync(context, StatusCodes.Status503ServiceUnavailable,

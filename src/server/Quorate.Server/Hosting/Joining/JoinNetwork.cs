@@ -27,8 +27,8 @@ internal sealed class JoinNetwork : IJoinNetwork
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The time limit for a change of membership. It is a little longer than a member waits for a commit by default, so that the
-    /// member's own answer arrives first.
+    /// The time limit for a change of membership, a spare's offer, or the check of the credentials. It is a little longer than
+    /// the called member waits for a commit by default, so that its own answer arrives first.
     /// </summary>
     private static readonly TimeSpan s_changeTimeout = TimeSpan.FromSeconds(10);
 
@@ -303,7 +303,10 @@ internal sealed class JoinNetwork : IJoinNetwork
     private ConnectionSettings SettingsFor(JoinEndpoint endpoint) =>
         (UsesTls(endpoint) ? _tls : new ConnectionSettings()) with { Endpoints = [endpoint.Url] };
 
-    /// <summary>Reads the file for each login, so that a member which waits gets a corrected password.</summary>
+    /// <summary>
+    /// Returns the password from --join-password-file or, without that flag, from --join-password. The file is read anew for each
+    /// login, so that a waiting member picks up a corrected password.
+    /// </summary>
     private string ReadPassword()
     {
         if (_flags.PasswordFile.Value is not { Length: > 0 } path)
@@ -321,7 +324,10 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
     }
 
-    /// <summary>The endpoint has accepted the connection, but not the TLS handshake or the protocol.</summary>
+    /// <summary>
+    /// The endpoint has accepted the TCP connection, but has failed the TLS handshake or does not speak the protocol of the
+    /// request.
+    /// </summary>
     private sealed class NotServedException(string message, StatusCode code = StatusCode.Unavailable)
         : EtcdException(code, message);
 }

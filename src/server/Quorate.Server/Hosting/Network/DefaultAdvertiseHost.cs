@@ -13,8 +13,9 @@ namespace Quorate.Server.Hosting.Network;
 internal static class DefaultAdvertiseHost
 {
     /// <summary>
-    /// Returns the options with this machine's address in each advertised URL that still has its default while the member listens
-    /// on 0.0.0.0. Without a default route, they stay unchanged.
+    /// Returns the options with this machine's address in the advertised peer and client URLs. Each of the two flags is changed
+    /// only if it still has its default and the first of its listen URLs is on 0.0.0.0. If the machine has no default route,
+    /// nothing is changed.
     /// </summary>
     public static EtcdOptions Apply(EtcdOptions options, EtcdLog log)
     {
@@ -52,7 +53,8 @@ internal static class DefaultAdvertiseHost
     /// </summary>
     private static IPAddress? Detect()
     {
-        // Addresses reserved for documentation (RFC 5737, RFC 3849), which are never in the local network.
+        // These addresses are reserved for documentation (RFC 5737, RFC 3849), so they should not be in the local network, and
+        // the system uses its default route for them.
         foreach (string far in (string[])["192.0.2.1", "198.51.100.1", "2001:db8::1"])
         {
             if (LocalAddresses.SourceFor(IPAddress.Parse(far)) is { } local && !IPAddress.IsLoopback(local))

@@ -22,7 +22,9 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
     private readonly string[] _hostsToJoin = [.. options.UrlsToJoin.Where(url => !url.IsUnix).Select(url => url.Host)];
     private readonly List<(IPEndPoint Listener, string Name)> _names = [];
 
-    /// <summary>Called when the choice begins to wait for DNS or a route.</summary>
+    /// <summary>
+    /// Called when <see cref="ApplyAsync"/> cannot choose yet, and begins to wait for DNS or for a network route.
+    /// </summary>
     public Action? Waiting { get; init; }
 
     /// <summary>Returns the addresses of a host; none if it is unknown.</summary>
@@ -110,7 +112,11 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
         return IsEverywhere(listener) ? $"{listener.Scheme}://{place}" : listener.Text;
     }
 
-    /// <summary>Returns the name to announce for a listener; null if its certificate covers the address, or none fits.</summary>
+    /// <summary>
+    /// Returns the host name to advertise for a listener; null if the certificate covers its IP address, or has no suitable name.
+    /// If a peer listener's address has changed, this waits until a name of the certificate resolves to the new address, or the
+    /// certificate covers it.
+    /// </summary>
     private async Task<string?> FindNameAsync(IPEndPoint place, string certFile, bool isForPeers, CancellationToken cancellation)
     {
         for (int tries = 0; ; tries++)
@@ -149,8 +155,9 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
     }
 
     /// <summary>
-    /// Returns the loopback addresses at which programs on this host look for the member: the default of etcdctl, and that of
-    /// the host's own name, if it is announced or in --join. Those that another server uses are left out.
+    /// Returns the loopback addresses on which to listen for clients as well: 127.0.0.1, which is the default of etcdctl, and
+    /// 127.0.1.1 if an advertised name or a name in --join resolves to it on this host. The chosen address is left out, and so
+    /// are addresses whose client port is in use.
     /// </summary>
     private async Task<IEnumerable<IPAddress>> FindLoopbacksAsync(IPAddress chosen, CancellationToken cancellation)
     {
@@ -167,16 +174,16 @@ internal sealed class MemberUrlChooser(EtcdOptions options, EtcdLog log)
     private static bool IsEverywhere(EtcdUrl url) => url.Host is "0.0.0.0" or "::";
 
     /// <summary>
-    /// Returns the URL to listen on for an advertised one. A host name is replaced by 0.0.0.0, because a name cannot be bound,
-    /// and its address may change.
+    /// Returns the URL to listen on for an advertised one. A host name other than localhost is replaced by 0.0.0.0, because a
+    /// name cannot be bound, and its address may change.
     /// </summary>
     private static string ListenUrlOf(EtcdUrl url) =>
         url.IsUnix || url.Host == "localhost" || IPAddress.TryParse(url.Host, out _) ? url.Text
             : $"{url.Scheme}://0.0.0.0:{url.Port}";
 
     /// <summary>
-    /// Returns the address of this host on its route to one of the URLs of --join, or else that of the last start. Waits if there
-    /// is neither.
+    /// Returns the source address with which this host reaches one of the URLs of --join. If there is no suitable one, it returns
+    /// the address that the last start chose, provided that this host still has it. If that fails too, it retries every second.
     /// </summary>
     private async Task<IPAddress> FindHostAsync(CancellationToken cancellation)
     {

@@ -14,7 +14,10 @@ namespace Quorate.Server.Hosting.Network;
 /// instead of letting the others wait.
 /// </summary>
 /// <param name="isNewCluster">Whether this is the first start of an initial member, which cannot know of a cluster.</param>
-/// <param name="calls">For a member that has --join and no data, records who calls it; otherwise null.</param>
+/// <param name="calls">
+/// For a member that has --join and no data, records the member ids to which peers address their requests; null for any other
+/// member.
+/// </param>
 internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, AddressedMemberIds? calls) : IAsyncDisposable
 {
     private readonly TaskCompletionSource<RequestDelegate> _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -23,7 +26,10 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, A
     public void Begin(HttpListeners listeners, IReadOnlyList<EtcdUrl> urls, TlsAcceptor gate) => _application =
         Task.Run(() => listeners.StartAsync(urls, ListenerKind.Peer, gate, application => application.Run(AnswerAsync)));
 
-    /// <summary>Called when the member runs: from now on it handles the requests. Returns the listener.</summary>
+    /// <summary>
+    /// Passes all requests to the endpoints of the member, which has now started. That includes requests that have been waiting
+    /// for it. Returns the listener that <see cref="Begin"/> has started.
+    /// </summary>
     public Task<WebApplication> OpenAsync(PeerEndpoints endpoints)
     {
         _answers.TrySetResult(endpoints.HandleAsync);
@@ -44,7 +50,8 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, A
         }
         catch (IOException)
         {
-            // The listener did not start either. The error of the member's start is reported elsewhere.
+            // The listener has failed to start, so there is nothing to close. The member has not started either, and its error
+            // must not be hidden by this one.
         }
     }
 

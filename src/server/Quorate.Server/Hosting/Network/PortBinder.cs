@@ -114,7 +114,10 @@ internal sealed class PortBinder(BoundSockets sockets, EtcdLog log)
         }
     }
 
-    /// <summary>Warns if certificates are configured for a URL without TLS (spec 06 §9.2).</summary>
+    /// <summary>
+    /// Warns if certificate files or client certificate authentication are configured for a URL without TLS (spec 06 §9.2). There
+    /// is no warning if the certificates are issued from a cluster secret (<c>tls.Issued</c>).
+    /// </summary>
     private void WarnOfIgnoredCertificates(EtcdUrl url, TlsFiles tls, string scheme, string side, Flag<bool> certAuth)
     {
         if (url.IsTls || tls.Issued is not null)
@@ -135,8 +138,13 @@ internal sealed class PortBinder(BoundSockets sockets, EtcdLog log)
         }
     }
 
-    /// <param name="bound">The flags whose URLs were just bound, in this order.</param>
-    /// <param name="advertised">Flags that contain the same URLs as the first of them.</param>
+    /// <param name="bound">
+    /// The flags whose URLs were just bound, in the order of binding. Port 0 in them is replaced by the port that the system has
+    /// chosen.
+    /// </param>
+    /// <param name="advertised">
+    /// Flags that may repeat URLs of the first flag in <paramref name="bound"/>. Those URLs get the same ports.
+    /// </param>
     private EtcdOptions WithChosenPorts(EtcdOptions options, Flag<IReadOnlyList<EtcdUrl>>[] bound, Flag[] advertised)
     {
         List<(string Url, string Bound)> chosen = [.. sockets.DequeueChosenPorts()];

@@ -17,8 +17,8 @@ namespace Quorate.Server.Hosting.Network;
 internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
 {
     /// <summary>
-    /// How long a caller is remembered after its last connection. A rotation does not advise retiring the previous CA while a
-    /// remembered caller has used it.
+    /// The longest time for which a client or peer is remembered after its last connection has closed. During a rotation of the
+    /// cluster secret, the member does not advise retiring the previous CA while a remembered caller has used it.
     /// </summary>
     private static readonly TimeSpan s_callerMemory = TimeSpan.FromMinutes(10);
 
@@ -60,7 +60,9 @@ internal sealed class TlsSettings(EtcdOptions options, EtcdLog log)
         (_flags.TlsMinVersion.Value == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
         | (_flags.TlsMaxVersion.Value == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
 
-    /// <summary>Reports on the certificates until the member stops.</summary>
+    /// <summary>
+    /// Starts to monitor the certificates that the member uses, and its cluster secret if it has one, until it stops.
+    /// </summary>
     public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses()], _secret is null ? null
         : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
 

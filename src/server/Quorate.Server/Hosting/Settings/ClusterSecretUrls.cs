@@ -43,7 +43,11 @@ internal static class ClusterSecretUrls
             .Append((options.Clustering.InitialCluster, WithTls(options.InitialCluster))));
     }
 
-    /// <summary>Returns every name and address by which a client or a Go member may know this member.</summary>
+    /// <summary>
+    /// Returns the names and addresses to put into this member's certificates, because a client or a Go member may use any of
+    /// them to reach it. They come from the flags, this machine's name and interfaces, and loopback, plus the name that all
+    /// members share.
+    /// </summary>
     public static IReadOnlyList<string> FindHosts(EtcdOptions options)
     {
         IEnumerable<EtcdUrl> urls = FlagsOf(options).Append(options.Monitoring.ListenMetricsUrls).SelectMany(flag => flag.Value)

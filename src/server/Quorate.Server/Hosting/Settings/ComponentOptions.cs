@@ -16,7 +16,8 @@ namespace Quorate.Server.Hosting.Settings;
 internal static class ComponentOptions
 {
     /// <summary>
-    /// The upper limit for --max-request-bytes. It leaves room for the request's framing within the largest possible array.
+    /// A larger --max-request-bytes is lowered to this many bytes, which leaves room for the request's framing within the largest
+    /// possible array.
     /// </summary>
     private const int LargestRequest = int.MaxValue - (1024 * 1024);
 
@@ -151,7 +152,8 @@ internal static class ComponentOptions
     }
 
     /// <summary>
-    /// Parses --initial-cluster. Errors are ignored if the member already has a log, because it does not need the value.
+    /// Parses --initial-cluster. A malformed value yields an empty list if the member already has a write-ahead log
+    /// (<paramref name="isInitialized"/>), because only the first start needs the value.
     /// </summary>
     private static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> InitialMembers(
         EtcdOptions options, bool isInitialized)

@@ -62,8 +62,9 @@ public sealed class EtcdOptions
     public IReadOnlyList<EtcdUrl> ClientListenUrls => Member.ListenClientUrls.Value;
 
     /// <summary>
-    /// The source address of connections to peers. With the feature gate SetMemberLocalAddr, it is the first address that is
-    /// announced to them; null lets the system choose.
+    /// The source address of connections to peers; null lets the system choose. With the feature gate SetMemberLocalAddr, it is
+    /// the first IP address in the advertised peer URLs that is neither loopback nor unspecified. Without the gate or such an
+    /// address, it is null.
     /// </summary>
     public IPAddress? LocalAddress => Gates.SetMemberLocalAddr
         ? Clustering.AdvertisePeerUrls.Value.Select(RoutableAddressOf).FirstOrDefault(address => address is not null)
@@ -73,7 +74,11 @@ public sealed class EtcdOptions
     public bool UsesDiscovery =>
         Discovery.Srv.Value.Length > 0 || Discovery.SrvName.Value.Length > 0 || Discovery.Endpoints.Text.Length > 0;
 
-    /// <summary>The configured initial cluster; by default, this member alone with its announced URLs.</summary>
+    /// <summary>
+    /// The value of --initial-cluster. If that is not set or equals etcd's default, the result is empty with discovery or --join.
+    /// Without those, it is this member alone: with its advertised peer URLs or, if it has the default name, with the default
+    /// peer URL.
+    /// </summary>
     public string InitialCluster
     {
         get
@@ -188,7 +193,7 @@ public sealed class EtcdOptions
     /// <param name="log">Receives warnings about valid but questionable settings.</param>
     public void Validate(EtcdLog? log = null) => new OptionsValidator(this, log).ValidateAll();
 
-    /// <summary>Whether a value was configured.</summary>
+    /// <summary>Whether the flag with this name, without leading hyphens, was given a value.</summary>
     public bool IsSet(string name) => _values.ContainsKey(name);
 
     public string Text(string name) => _values.TryGetValue(name, out string? value) ? value : ServerFlags.ByName[name].Default;

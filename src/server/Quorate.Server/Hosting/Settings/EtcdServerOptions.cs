@@ -21,8 +21,8 @@ public sealed class EtcdServerOptions
     public string? DataDirectory { get; set; }
 
     /// <summary>
-    /// The URLs on which the member listens for clients; null for <c>http://127.0.0.1:2379</c>. With port 0, the system chooses a
-    /// free port, which <see cref="EtcdServer.ClientUrls"/> contains after the start.
+    /// The URLs on which the member listens for clients; null for <c>http://127.0.0.1:2379</c>, or https with a cluster secret.
+    /// With port 0, the system chooses a free port, which <see cref="EtcdServer.ClientUrls"/> contains after the start.
     /// </summary>
     public string[]? ListenClientUrls { get; set; }
 
@@ -30,15 +30,19 @@ public sealed class EtcdServerOptions
     public string[]? AdvertiseClientUrls { get; set; }
 
     /// <summary>
-    /// The URLs on which the member listens for other members; null for <c>http://127.0.0.1:2380</c>. With port 0, the system
-    /// chooses a free port, which is only useful for a cluster of one member or with <see cref="Join"/>.
+    /// The URLs on which the member listens for other members; null for <c>http://127.0.0.1:2380</c>, or https with a cluster
+    /// secret. With port 0, the system chooses a free port, which is only useful for a cluster of one member or with
+    /// <see cref="Join"/>.
     /// </summary>
     public string[]? ListenPeerUrls { get; set; }
 
     /// <summary>The URLs that other members should use; null for <see cref="ListenPeerUrls"/>.</summary>
     public string[]? AdvertisePeerUrls { get; set; }
 
-    /// <summary>All members of a new cluster as <c>name=url,name=url</c>; null for a cluster of this member alone.</summary>
+    /// <summary>
+    /// All members of a new cluster as <c>name=url,name=url</c>. If it is null, the member forms a cluster alone, unless it has
+    /// <see cref="Join"/>.
+    /// </summary>
     public string? InitialCluster { get; set; }
 
     /// <summary>Whether the first start joins an existing cluster, to which this member has already been added.</summary>
@@ -58,7 +62,8 @@ public sealed class EtcdServerOptions
     public TimeSpan? HeartbeatInterval { get; set; }
 
     /// <summary>
-    /// How long members wait for a silent leader before they elect a new one; null for 1 s. At least five heartbeats.
+    /// How long members wait for a silent leader before they elect a new one; null for 1 s. It must be at least five times
+    /// <see cref="HeartbeatInterval"/>, and at most 50 s.
     /// </summary>
     public TimeSpan? ElectionTimeout { get; set; }
 

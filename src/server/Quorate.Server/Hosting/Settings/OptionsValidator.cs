@@ -7,7 +7,8 @@ using Quorate.Server.Operations.Compaction;
 namespace Quorate.Server.Hosting.Settings;
 
 /// <summary>
-/// Checks that involve several settings, in etcd's order. The first failure is thrown as an <see cref="OptionsException"/>.
+/// Checks the server's settings, alone and in combination, in the order in which etcd does. The first failure is thrown as an
+/// <see cref="OptionsException"/>.
 /// </summary>
 /// <param name="log">Receives warnings about valid but questionable settings.</param>
 internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
@@ -179,8 +180,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         Require(mode.Value is "periodic" or "revision", $"unknown auto-compaction-mode \"{mode.Value}\"", mode);
         try
         {
-            // A value from a file is checked here, where its line can be reported. A value from a flag fails later in the start,
-            // as it does in etcd.
+            // A retention from a configuration file is checked here, where its line can be reported. One from a flag or a
+            // variable is replaced by "", which passes, so that it fails later in the start, as it does in etcd.
             _ = CompactionRetention.Parse(mode.Value, options.IsFromFile ? retention.Value : "");
         }
         catch (FormatException error)

@@ -91,7 +91,8 @@ internal static class DataDirectorySetup
         }
         catch (IOException error) when (step.Length > 0 && FileErrors.IsDiskFull(error))
         {
-            // A full disk must not prevent the start, because the member can free space when it opens its files.
+            // The directory exists (step is set), but the disk is too full for the probe file. That must not prevent the start,
+            // because the member can free space when it opens its files.
         }
         catch (UnauthorizedAccessException error)
         {

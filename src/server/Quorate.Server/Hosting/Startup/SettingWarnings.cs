@@ -16,7 +16,7 @@ internal static class SettingWarnings
     /// </summary>
     private const long HighestQuota = 32L * 1024 * 1024 * 1024;
 
-    /// <summary>Warns of a missing data directory, and of flags that are deprecated or have no effect (spec 06 §6.2).</summary>
+    /// <summary>Warns if --data-dir is not set, and of flags that are deprecated or have no effect (spec 06 §6.2).</summary>
     public static void WriteFlagWarnings(EtcdOptions options, EtcdLog log)
     {
         if (options.Member.DataDir.Value.Length == 0)
