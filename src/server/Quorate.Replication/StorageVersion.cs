@@ -8,8 +8,8 @@ namespace Quorate.Replication;
 internal static class StorageVersion
 {
     /// <summary>
-    /// Returns the stored version; empty for a database from before 3.6. It follows the cluster version, so until the database is
-    /// first committed, the result is derived from that.
+    /// Returns the version that is stored in the database. If none is stored yet, it returns the cluster version, which the
+    /// stored one follows. The result is empty if that is unknown or below 3.6, because earlier databases have no version.
     /// </summary>
     public static string Of(IMember member)
     {

@@ -26,7 +26,8 @@ internal static class VerdictMetrics
 
     private static IEnumerable<(string[] Labels, double Value)> CountConcerns(ClusterVerdict verdict)
     {
-        // A silent endpoint is left out, because only a client can find one. A member has no list of endpoints.
+        // The kind SilentEndpoint gets no series. Only a client can find an endpoint that does not respond, because a member has
+        // no list of endpoints.
         foreach (ConcernKind kind in Enum.GetValues<ConcernKind>())
         {
             if (kind != ConcernKind.SilentEndpoint)

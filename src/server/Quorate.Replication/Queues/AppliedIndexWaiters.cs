@@ -55,7 +55,10 @@ internal sealed class AppliedIndexWaiters(CompletionRunner completions)
         completions.Release(finished);
     }
 
-    /// <summary>Ends each read for which <paramref name="errorOf"/> returns an error.</summary>
+    /// <summary>
+    /// Ends each read for which <paramref name="errorOf"/> returns an error, and adds it to <paramref name="finished"/>. The
+    /// caller must release the calls in that list.
+    /// </summary>
     public void Expire(Func<PendingRead, Exception?> errorOf, List<PendingCall> finished)
     {
         lock (_lock)

@@ -23,7 +23,10 @@ internal sealed class CommitTimes
         }
     }
 
-    /// <summary>Returns when an entry was committed, and forgets earlier entries. Only the applier may call it.</summary>
+    /// <summary>
+    /// Returns the <c>Stopwatch</c> timestamp at which the member loop noted that an entry was committed, and forgets the
+    /// times of earlier entries. Only the applier may call it.
+    /// </summary>
     public long Take(ulong index)
     {
         while (_taken.Index < index && _rises.TryDequeue(out (ulong, long) next))

@@ -9,8 +9,9 @@ namespace Quorate.Replication.Queues;
 internal sealed class CompletionRunner(bool inline)
 {
     /// <summary>
-    /// The number of continuations that one work item of the thread pool runs. Their responses to the same client are sent in one
-    /// socket write (see <see cref="DeferredActionBatch"/>), which saves more time than running them on several threads would.
+    /// The largest number of continuations that one work item of the thread pool runs. Their responses to the same client are
+    /// sent in one socket write (see <see cref="DeferredActionBatch"/>), which saves more time than running them on several
+    /// threads would.
     /// </summary>
     private const int BatchSize = 128;
 
@@ -18,7 +19,10 @@ internal sealed class CompletionRunner(bool inline)
 
     private readonly Queue<PendingCall> _inline = new();
 
-    /// <summary>Releases the finished calls and clears the list.</summary>
+    /// <summary>
+    /// Runs or schedules the continuations of the finished calls, and clears the list. In a member without threads, they wait for
+    /// <c>RunInline</c>.
+    /// </summary>
     public void Release(List<PendingCall> finished)
     {
         if (inline)

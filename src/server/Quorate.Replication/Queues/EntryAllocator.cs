@@ -7,10 +7,12 @@ namespace Quorate.Replication.Queues;
 /// </summary>
 internal static class EntryAllocator
 {
-    /// <summary>Small enough to stay out of the large object heap, which only a full collection frees.</summary>
+    /// <summary>
+    /// The bytes in a chunk. A chunk is small enough to stay out of the large object heap, which only a full collection frees.
+    /// </summary>
     private const int ChunkSize = 64 * 1024;
 
-    /// <summary>Larger data gets an array of its own.</summary>
+    /// <summary>Data of more than this many bytes gets an array of its own instead of a part of a chunk.</summary>
     private const int MaxPiece = ChunkSize / 8;
 
     [ThreadStatic]

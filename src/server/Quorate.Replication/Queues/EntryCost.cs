@@ -11,7 +11,9 @@ internal static class EntryCost
     /// <summary>The cost of an entry without its data.</summary>
     public const int PerEntry = 1024;
 
-    /// <summary>The cost of each further key that an entry changes.</summary>
+    /// <summary>
+    /// The additional cost of each operation in a transaction, and of each key that the revocation of a lease deletes.
+    /// </summary>
     public const int PerKey = 256;
 
     private const int PerMicrosecond = 64;

@@ -13,6 +13,6 @@ public interface IProposalCallback
     bool IsCancelled => false;
 
     /// <summary>Called once, on any thread. It must not block.</summary>
-    /// <param name="response">The answer; null with an error.</param>
+    /// <param name="response">The response to the request; null if the proposal has failed with <paramref name="error"/>.</param>
     void Done(object? response, Exception? error);
 }

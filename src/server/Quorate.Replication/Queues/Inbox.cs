@@ -4,8 +4,8 @@ using Quorate.Raft;
 namespace Quorate.Replication.Queues;
 
 /// <summary>
-/// The events, messages and proposals that wait for the member loop. The other loops, the transport and callers reach it only
-/// through these queues, so none of them has to know it. Any thread may add to them; only the member loop dequeues.
+/// The events, messages and proposals that wait for the member loop. The other loops, the transport and callers reach the member
+/// loop through these queues, so they need no reference to it. Any thread may add to the queues; only the member loop dequeues.
 /// </summary>
 internal sealed class Inbox
 {
@@ -45,7 +45,10 @@ internal sealed class Inbox
         }
     }
 
-    /// <summary>Reports applied entries, and wakes the member loop if the report is urgent or the loop waits for it.</summary>
+    /// <summary>
+    /// Reports that the log is applied up to an index, and wakes the member loop if the report is urgent or
+    /// <c>AwaitsApplied</c> is set.
+    /// </summary>
     public void PostApplied(ulong index, AppliedBatch batch, bool isUrgent)
     {
         _events.Enqueue(new LoopEvent(LoopEventKind.Applied, index, batch));
@@ -60,7 +63,9 @@ internal sealed class Inbox
         }
     }
 
-    /// <summary>Runs an action on the member loop, where it may use the consensus core.</summary>
+    /// <summary>
+    /// Runs an action on the member loop, which is the only place where the <c>RaftNode</c> may be used.
+    /// </summary>
     public void Call(Action<RaftNode> action) => Post(new LoopEvent(LoopEventKind.Call, 0, action));
 
     public void Propose(PendingProposal proposal)

@@ -5,13 +5,18 @@ internal enum LoopEventKind
     /// <summary>The log writer has written an append, and synced it if necessary. Payload: the Append.</summary>
     Appended,
 
-    /// <summary>Number: the last applied index. Payload: an <see cref="AppliedBatch"/>, if entries were applied.</summary>
+    /// <summary>
+    /// The applier has applied entries or installed a snapshot. Number: the last applied index. Payload: an
+    /// <see cref="AppliedBatch"/>, if entries were applied.
+    /// </summary>
     Applied,
 
     /// <summary>The applier has applied or refused a membership change. Payload: a <see cref="ConfigurationApplied"/>.</summary>
     ConfigurationApplied,
 
-    /// <summary>The first entry of a new leader's term was applied. Number: the term.</summary>
+    /// <summary>
+    /// An empty entry was applied, such as the one with which a new leader begins its term. Number: the term of the entry.
+    /// </summary>
     LeaderEntryApplied,
 
     /// <summary>The removal of a member was applied. Number: its id.</summary>
@@ -20,7 +25,7 @@ internal enum LoopEventKind
     /// <summary>An entry with a cluster version was applied.</summary>
     VersionApplied,
 
-    /// <summary>An applied write has exceeded the quota.</summary>
+    /// <summary>The applier has found that a write does not fit into the quota of the database.</summary>
     QuotaExceeded,
 
     /// <summary>The file of this member's own snapshot is durable. Payload: its SnapshotMetadata.</summary>
@@ -37,6 +42,6 @@ internal enum LoopEventKind
 
     SnapshotFailed,
 
-    /// <summary>Payload: an Action to run on the loop.</summary>
+    /// <summary>A caller wants to run code on the member loop. Payload: an action that takes the RaftNode.</summary>
     Call,
 }

@@ -4,9 +4,9 @@ using Quorate.Fairness;
 namespace Quorate.Replication.Queues;
 
 /// <summary>
-/// A proposal or a read that waits for the member. Several threads may try to finish it (the applier, the loop on a time limit,
-/// the caller that cancels); the first call of <see cref="TryFinish"/> decides. The caller's continuation runs on the thread that
-/// calls <see cref="Release"/>: see <see cref="CompletionRunner"/>.
+/// A proposal or a read that waits for the member. Several threads may try to finish it (the applier, the member loop after a
+/// timeout or a cancellation, the caller if the member has ended); the first call of <see cref="TryFinish"/> decides. The
+/// caller's continuation runs on the thread that calls <see cref="Release"/>: see <see cref="CompletionRunner"/>.
 /// </summary>
 internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
 {
@@ -23,7 +23,7 @@ internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
     /// </summary>
     public required CancellationToken Cancellation { get; init; }
 
-    /// <summary>The call of a client that this belongs to; null if there is none.</summary>
+    /// <summary>The client's call for which this proposal or read was made; null if none was given.</summary>
     public ICall? Call { get; init; }
 
     /// <summary>Whether the caller has stopped waiting.</summary>

@@ -14,18 +14,26 @@ internal sealed class PendingProposal : PendingCall
 
     public required ulong Id { get; init; }
 
-    /// <summary>Null for a configuration change, and for an entry that is not a v3 request.</summary>
+    /// <summary>
+    /// The request that <c>Data</c> encodes; null for a configuration change, and for other data that was proposed in
+    /// encoded form, such as a v2 request.
+    /// </summary>
     public InternalRaftRequest? Request { get; init; }
 
     public ProposalKind Kind { get; init; }
 
-    /// <summary>Its <see cref="EntryCost"/>, as far as it is known beforehand.</summary>
+    /// <summary>The <see cref="EntryCost"/> of the proposal, as estimated from the request before it is applied.</summary>
     public long Cost { get; init; }
 
-    /// <summary>Counts this member's proposals in the order in which the raft core gets them; 0 before that.</summary>
+    /// <summary>
+    /// The position of this proposal, counted from 1, in the order in which this member gives its proposals to Raft. It is 0
+    /// before that, and for a configuration change. A proposal that is repeated gets a new number.
+    /// </summary>
     public long Number { get; set; }
 
-    /// <summary>How long applying it took; null unless it is <see cref="ProposalKind.OpenEnded"/> and applied.</summary>
+    /// <summary>
+    /// How long applying the proposal took; null unless it is <see cref="ProposalKind.OpenEnded"/> and applied.
+    /// </summary>
     public TimeSpan? ApplyTime { get; set; }
 
     /// <summary>The data of the log entry.</summary>
@@ -33,7 +41,10 @@ internal sealed class PendingProposal : PendingCall
 
     public EntryType Type { get; init; }
 
-    /// <summary>Propose only while this member leads in this term. With 0, propose in any term, through any leader.</summary>
+    /// <summary>
+    /// If not 0, the entry may be proposed only while this member leads in this term. With 0, it may be proposed in any term,
+    /// through any leader.
+    /// </summary>
     public ulong OnlyInTerm { get; init; }
 
     /// <summary>
@@ -42,10 +53,16 @@ internal sealed class PendingProposal : PendingCall
     /// </summary>
     public Func<bool>? Holds { get; init; }
 
-    /// <summary>Whether the raft core has accepted it. From then on its outcome is unknown until it is applied.</summary>
+    /// <summary>
+    /// Whether the proposal was given to Raft, so that it may take effect even if its caller gets an error. It becomes false
+    /// again if the entry is known to be lost and the proposal is queued once more.
+    /// </summary>
     public bool WasProposed { get; set; }
 
-    /// <summary>The term in which the raft core accepted it. Leaders of later terms may not have received the entry.</summary>
+    /// <summary>
+    /// The term in which the proposal was last given to Raft; 0 before that, and for a configuration change. Leaders of later
+    /// terms may not have received the entry.
+    /// </summary>
     public ulong ProposedInTerm { get; set; }
 
     /// <summary>

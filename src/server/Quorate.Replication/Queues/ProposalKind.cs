@@ -6,7 +6,9 @@ namespace Quorate.Replication.Queues;
 /// </summary>
 internal enum ProposalKind
 {
-    /// <summary>A request of the member itself, such as an alarm or a checkpoint of leases.</summary>
+    /// <summary>
+    /// A request of the member itself, such as an alarm or a checkpoint of leases, or a change of the membership.
+    /// </summary>
     Own,
 
     /// <summary>The revocation of an expired lease.</summary>

@@ -3,8 +3,9 @@ using System.Collections.Concurrent;
 namespace Quorate.Replication.Queues;
 
 /// <summary>
-/// Proposals by this member's callers that are not applied yet, by request id. Callers add them; the applier and the member loop
-/// remove them. Only one thread can remove a proposal, and that thread reports its outcome.
+/// Proposals by this member's callers that are not applied yet, by request id. Callers add them. The applier and the member loop
+/// remove them, and so does a caller that finds the member ending. Only one thread can remove a proposal, and that thread reports
+/// its outcome.
 /// </summary>
 internal sealed class ProposalTable
 {
@@ -24,8 +25,8 @@ internal sealed class ProposalTable
     }
 
     /// <summary>
-    /// Returns the proposal that belongs to a log entry. The id alone does not identify it, because it contains only 16 bits
-    /// of the member's id, which two members may share.
+    /// Returns the proposal that belongs to a log entry. The data is compared too, because a request id contains only 16 bits of
+    /// the member's id, which two members may share.
     /// </summary>
     public PendingProposal? FindMatching(ulong id, ReadOnlySpan<byte> data) =>
         _proposals.TryGetValue(id, out PendingProposal? proposal) && data.SequenceEqual(proposal.Data.Span) ? proposal : null;

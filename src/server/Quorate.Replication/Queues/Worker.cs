@@ -10,8 +10,8 @@ namespace Quorate.Replication.Queues;
 /// </summary>
 /// <remarks>
 /// <c>_signal</c> is set after work was queued, and cleared, with a full fence, before the queues are read. So new work is either
-/// read in the current step, or its signal is found before the loop sleeps. <c>_gate</c> guards the other fields, and ensures
-/// that only one thread runs <see cref="Work"/> at a time.
+/// read in the current step, or its signal is found before the loop sleeps. <c>_gate</c> guards the fields that say whether the
+/// loop sleeps and which thread runs it, and so ensures that only one thread runs <see cref="Work"/> at a time.
 /// </remarks>
 internal abstract class Worker
 {
@@ -28,10 +28,15 @@ internal abstract class Worker
     /// <summary>The thread that runs the work while the loop's own thread sleeps; null if there is none.</summary>
     private Thread? _callerThread;
 
-    /// <summary>When the present step began, by <see cref="Environment.TickCount64"/>; 0 while the loop sleeps.</summary>
+    /// <summary>
+    /// When the present step began, in milliseconds of <see cref="Environment.TickCount64"/>; 0 while the loop sleeps.
+    /// </summary>
     private long _stepBegan;
 
-    /// <summary>While the simulator runs a step: the predicate that says whether the loop may continue. Otherwise null.</summary>
+    /// <summary>
+    /// The predicate that was passed to <c>StepIfDue</c>, which says whether the loop may continue; null outside that
+    /// call.
+    /// </summary>
     private Predicate<string>? _mayRun;
 
     private long _steps;
@@ -167,8 +172,13 @@ internal abstract class Worker
         }
     }
 
-    /// <summary>Runs the pending work of a loop without a thread. Returns false if there was none.</summary>
-    /// <param name="mayRun">Returns false to hold the loop back; it is asked only if there is work. Null never does.</param>
+    /// <summary>
+    /// Runs the pending work of a loop without a thread. Returns false if there was none, or if the loop is stopped or held back.
+    /// </summary>
+    /// <param name="mayRun">
+    /// Gets the name of the loop if there is work, and returns false to hold the loop back. If it is null, the loop is never held
+    /// back.
+    /// </param>
     public bool StepIfDue(Predicate<string>? mayRun = null)
     {
         if (_stops || !IsDue || mayRun?.Invoke(Name) == false)
@@ -220,7 +230,8 @@ internal abstract class Worker
     }
 
     /// <summary>
-    /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would. The rest stays due.
+    /// Whether the simulator interrupts the loop between two items of its work, as a scheduler would. If so, this sets the
+    /// signal, so that a later step does the remaining work.
     /// </summary>
     protected bool IsHeldBack()
     {
@@ -287,7 +298,10 @@ internal abstract class Worker
         }
     }
 
-    /// <summary>When timed work is due, on the clock of <see cref="Environment.TickCount64"/>.</summary>
+    /// <summary>
+    /// Returns when timed work is due, in milliseconds of <see cref="Environment.TickCount64"/>; <c>long.MaxValue</c> if
+    /// there is none.
+    /// </summary>
     private long WakeTime()
     {
         // Round up, or the loop would spin through the last fraction of a millisecond.

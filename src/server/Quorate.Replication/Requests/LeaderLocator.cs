@@ -13,7 +13,10 @@ internal sealed class LeaderLocator(MemberContext local)
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
 
-    /// <summary>Waits until there is a leader, and returns it; null if it is this member.</summary>
+    /// <summary>
+    /// Waits until there is a leader, and returns it; null if it is this member. Throws if the request times out or the member
+    /// ends first.
+    /// </summary>
     /// <param name="started">The timestamp at which the request began; its time limit counts from there.</param>
     public async Task<ClusterMember?> WaitForLeaderAsync(long started, CancellationToken cancellation)
     {

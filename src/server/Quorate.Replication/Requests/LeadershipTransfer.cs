@@ -33,8 +33,8 @@ internal sealed class LeadershipTransfer(MemberContext local)
     }
 
     /// <summary>
-    /// Transfers leadership to another connected voter before this member stops, so that the cluster need not wait for an
-    /// election timeout. A failure is only logged. Calls after the first do nothing.
+    /// If this member leads, transfers the leadership to another connected voter before it stops, so that the cluster need not
+    /// wait for an election timeout. A failure is only logged. Calls after the first do nothing.
     /// </summary>
     public async Task HandOverAsync(CancellationToken cancellation)
     {

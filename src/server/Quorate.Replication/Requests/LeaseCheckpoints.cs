@@ -54,7 +54,9 @@ internal sealed class LeaseCheckpoints(MemberContext local, Lessor leases, Propo
         lock (_lock)
         {
             // The local state may not show every checkpoint. The newest one may not be applied yet. And until this leader has
-            // applied one of its own term, other members may remember a checkpoint that this member has lost in a restart.
+            // applied a checkpoint that it proposed in this term, other members may remember one that it has lost in a restart.
+            // Neither doubt concerns a lease whose TTL is within the checkpoint interval, because such a lease gets no
+            // checkpoints.
             bool isInDoubt = local.Options.LeaseCheckpoint && ttl > _interval.TotalSeconds
                 && !(_newest.Term == term && _newest.IsApplied is { IsCompletedSuccessfully: true, Result: true });
             return isInDoubt || leases.HasCheckpoint(id);

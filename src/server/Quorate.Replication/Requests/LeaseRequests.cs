@@ -71,7 +71,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         long? ttl;
         while ((ttl = leases.Renew(id, out bool isExpired)) is null && isExpired)
         {
-            // The lease has expired, and it is too late to renew it: answer when it is revoked.
+            // The lease has expired, and it is too late to renew it. Wait until it is revoked, so that its keys are gone when the
+            // client is told that the lease no longer exists.
             await _time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
         }
 
@@ -123,8 +124,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     private static LeaseTimeToLiveResponse Unknown(long id) => new() { ID = id, TTL = -1 };
 
     /// <summary>
-    /// Waits for a quorum, because a former leader must not confirm a lease that the new leader may have ended. Returns the
-    /// leases whose revocation may still be unapplied; null for none.
+    /// Waits until a quorum confirms the leadership, because a former leader must not renew a lease that the new leader may have
+    /// ended. Returns the leases whose revocation is committed but may not be applied yet; null if the applier has caught up.
     /// </summary>
     private async ValueTask<HashSet<long>?> ConfirmAsync(bool mustApply, CancellationToken cancellation)
     {
@@ -160,7 +161,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
     /// <summary>
     /// Runs a call locally if this member is the leader, and otherwise forwards it to the leader. It retries while leaders
-    /// change. The result is null if the lease is unknown.
+    /// change. The result is null if the leader responds to a forwarded call that the lease is unknown, or if the local call
+    /// returns null.
     /// </summary>
     private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere,
         Func<ClusterMember, CancellationToken, Task<byte[]?>> post, Func<byte[], T> decode, CancellationToken cancellation)

@@ -21,7 +21,8 @@ internal sealed class MembershipCheck(MemberContext local)
 
     /// <summary>
     /// Checks a request to add a member. Returns null if it is allowed. A learner does not change the quorum, and its promotion
-    /// has its own checks. So unlike in etcd, the voters need not have been connected for some time.
+    /// has its own checks. So unlike in etcd, a learner can be added although the voters have not been connected for five seconds
+    /// yet.
     /// </summary>
     public async Task<EtcdException?> CheckAddAsync(ClusterMember member, CancellationToken cancellation)
     {
@@ -45,9 +46,9 @@ internal sealed class MembershipCheck(MemberContext local)
     }
 
     /// <summary>
-    /// Checks a change on the loop when it is proposed. It was already checked when it was requested, but others may have been
-    /// made since, and together they could cost the cluster its quorum. On the leader, this decides on the changes of all
-    /// members.
+    /// Checks a membership change on the member loop when it is proposed, and returns null if it is allowed. It was already
+    /// checked when it was requested, but other changes may have been made since, and together they could cost the cluster its
+    /// quorum. The leader also checks the changes that other members forward to it.
     /// </summary>
     public EtcdException? CheckProposed(RaftNode node, ConfChangeV2 change)
     {
@@ -97,7 +98,7 @@ internal sealed class MembershipCheck(MemberContext local)
 
         if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
         {
-            // If a Go member has forwarded the change, its caller gets only a timeout.
+            // Log the reason, because if a Go member has forwarded the change, that member's client gets only a timeout.
             _log.Warn("rejecting a further learner", ("error", dispute.Message), ("remedy", dispute.Advice));
             return dispute;
         }
@@ -125,7 +126,10 @@ internal sealed class MembershipCheck(MemberContext local)
     /// Checks a quorum rule against the voters that answer a request now and have disk space. The state of the connections is not
     /// enough: a member that is suspended, or that waits for disk space, still counts as connected.
     /// </summary>
-    /// <param name="answered">The members that need not be asked.</param>
+    /// <param name="answered">
+    /// The ids of the members that count as up without being asked. Voters that answer are added to it, unless they report 0
+    /// spare bytes on their disk.
+    /// </param>
     private async Task<EtcdException?> AskVotersAsync(string change, string requested, HashSet<ulong> answered,
         Func<Func<ulong, bool>, EtcdException?> rule, CancellationToken cancellation)
     {
@@ -164,7 +168,9 @@ internal sealed class MembershipCheck(MemberContext local)
         return refusal;
     }
 
-    /// <summary>Whether a peer has been connected without interruption for some time. The local member always counts.</summary>
+    /// <summary>
+    /// Whether a peer has been connected without interruption for at least five seconds. The local member always counts.
+    /// </summary>
     private bool IsConnectedLongEnough(ulong id) =>
         id == local.Id || (local.Transport.ActiveSince(id) is { } since && _time.GetUtcNow() - since >= s_healthInterval);
 

@@ -98,7 +98,8 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         catch (EtcdException error) when (mayHaveSucceeded && error.Kind is EtcdErrorKind.LearnerNotReady
             or EtcdErrorKind.UnhealthyCluster or EtcdErrorKind.NotLeader)
         {
-            // A new leader knows nothing of the learner's progress yet, but may have the earlier attempt in its log.
+            // This refusal does not prove that the promotion has failed. A new leader knows nothing of the learner's progress
+            // yet, but may have the earlier attempt in its log. So catch up, and look whether the learner has become a voter.
             await reads.WaitAsync(cancellation).ConfigureAwait(false);
             if (!IsVoter())
             {
@@ -179,8 +180,8 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     }
 
     /// <summary>
-    /// Creates an id from the URLs and the time in seconds. If a current or removed member has it, tries the next second: ids are
-    /// never reused.
+    /// Creates a member id from the peer URLs and the time in seconds. If a current or removed member has that id, tries the next
+    /// second: ids are never reused.
     /// </summary>
     private ulong NewMemberId(string[] urls)
     {

@@ -14,7 +14,7 @@ namespace Quorate.Replication.Requests;
 /// </summary>
 internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
 {
-    /// <summary>etcd's rule: the part of the leader's log that a learner must have.</summary>
+    /// <summary>The share of the leader's log that a learner must have to be promoted, as in etcd.</summary>
     public const double ReadyShare = 0.9;
 
     private const string Updated = "its URLs were updated, so old patch releases of etcd take it for a voter";
@@ -42,7 +42,10 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             : null;
     }
 
-    /// <summary>Refuses a learner that some members may take for a voter.</summary>
+    /// <summary>
+    /// Refuses to promote a disputed learner: one that old patch releases of etcd may take for a voter since its URLs were
+    /// updated. Those members would not apply the promotion.
+    /// </summary>
     public static EtcdException? CheckUndisputed(ClusterView view, ulong id) =>
         LearnerOf(view, id) is { } learner && view.DisputedLearners.Contains(id) ? Disputed("promote", learner, Updated) : null;
 
@@ -56,7 +59,10 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             ? Disputed("add a learner beside", learner, Updated)
             : null;
 
-    /// <summary>Returns why a learner must not be promoted now; null if it may be, or if the id is not a learner's.</summary>
+    /// <summary>
+    /// Returns why a learner must not be promoted now; null if it may be, or if the id is a voter's. It also refuses if this
+    /// member does not lead, or does not know the id.
+    /// </summary>
     public async Task<EtcdException?> FindRefusalAsync(ulong id, CancellationToken cancellation)
     {
         ulong committed = local.State.Committed;
@@ -76,8 +82,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     }
 
     /// <summary>
-    /// Returns why a follower must not forward a promotion; null if it may. A Go leader does not check that all members would
-    /// apply it.
+    /// Returns why a follower must not forward a promotion to the leader; null if it may. The follower checks only if the leader
+    /// may run Go etcd, because such a leader does not check that all members would apply the promotion.
     /// </summary>
     public async Task<EtcdException?> FindRefusalToForwardAsync(ulong leader, ulong id, CancellationToken cancellation)
     {
@@ -93,8 +99,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     }
 
     /// <summary>
-    /// Applies all committed changes if the leader may run Go. That leader would not notice that this member has decided on an
-    /// outdated list of learners.
+    /// If the leader may run Go etcd, waits until this member has applied all committed entries. Such a leader would not notice
+    /// that this member has based a membership change on an outdated list of learners.
     /// </summary>
     public ValueTask CatchUpWithGoLeaderAsync(CancellationToken cancellation) =>
         local.LeaderId is not 0 and var leader && MayRunGo(leader) ? reads.WaitAsync(cancellation) : ValueTask.CompletedTask;
@@ -113,8 +119,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     };
 
     /// <summary>
-    /// Whether a peer may run Go etcd. Only Quorate announces that it honours the terms of proposals, so any peer that has not
-    /// announced this may.
+    /// Whether a peer may run Go etcd. Only Quorate announces that it appends a forwarded proposal in the term of its sending or
+    /// not at all (<c>HonoursProposalTerms</c>), so any peer that has not announced this may.
     /// </summary>
     private bool MayRunGo(ulong id) => id != local.Id && !local.Transport.HonoursProposalTerms(id);
 
@@ -147,8 +153,9 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     }
 
     /// <summary>
-    /// Asks the Go members whether they take a learner for a voter. This member does not know of every dispute: it may have
-    /// received the update of the learner's URLs within a snapshot of a Go member.
+    /// Asks the Go members whether they take a learner for a voter. Old patch releases may do so after an update of the learner's
+    /// URLs. This member may not know of that update, because it may have received it within a snapshot of a Go member. Returns
+    /// the refusal of the promotion if a member takes the learner for a voter; otherwise null.
     /// </summary>
     private async Task<EtcdException?> FindObjectionAsync(ulong id, CancellationToken cancellation)
     {
@@ -159,7 +166,8 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             return null;
         }
 
-        // The peer is right if it has applied a promotion that this member has not applied yet.
+        // The peer rightly lists a voter if it has applied a promotion that this member has not applied yet. So catch up, and
+        // refuse only if the member is still a learner here.
         await reads.WaitAsync(cancellation).ConfigureAwait(false);
         return LearnerOf(local.Cluster, id) is { } learner
             ? Disputed("promote", learner, $"member {objector.HexId} takes it for a voter since its URLs were updated")

@@ -55,7 +55,10 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         await ProposeRaw(id, change, EntryType.ConfChange, cancellation, holds).ConfigureAwait(false);
     }
 
-    /// <summary>Proposes a request of the member itself. Logs a failure and returns false: the caller tries again.</summary>
+    /// <summary>
+    /// Proposes a request of the member itself. Returns false if it fails. An <c>EtcdException</c> is logged, unless it is
+    /// about an unknown lease or the member is ending.
+    /// </summary>
     /// <param name="onlyInTerm">
     /// If not 0, the request is valid only while this member leads in this term. After a change of leader it is not forwarded,
     /// because the new leader makes its own decision.
@@ -94,11 +97,14 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         return await Propose(request, call, cancellation).ConfigureAwait(false);
     }
 
-    /// <param name="kind">Null to derive it from the request.</param>
+    /// <param name="kind">
+    /// The kind of a proposal that the member makes by itself; null to derive the kind from the request.
+    /// </param>
     private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, ICall? call,
         CancellationToken cancellation)
     {
-        // A member that is far behind would answer too late. A refusal lets the client try another one.
+        // A member with a lasting backlog of unapplied entries would answer too late. A refusal lets the client try another
+        // member. With the option PriorityRequest, lease revocations are accepted up to twice that backlog.
         bool hasPriority = _options.PriorityRequest && request.LeaseRevoke is not null;
         if (_state.LastingBacklog > (hasPriority ? 2UL : 1UL) * MemberState.MaxBacklog)
         {
@@ -117,8 +123,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
         if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))
         {
-            // Invalid UTF-8 in a name is represented here by substitute characters. If the entry had those, members of etcd would
-            // take them for a different name. If it had the original bytes, etcd 3.7 could not parse it.
+            // Refuse a name with invalid UTF-8, which this process represents by substitute characters. If the entry had those,
+            // members of etcd would take them for a different name. If it had the original bytes, etcd 3.7 could not parse it.
             throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of a user or role is not valid UTF-8");
         }
 

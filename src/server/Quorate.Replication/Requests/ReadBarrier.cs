@@ -12,7 +12,7 @@ namespace Quorate.Replication.Requests;
 /// A read is linearizable if the state that it sees has every write that was acknowledged, by any member, before the read began.
 /// Such a write was committed by then, so the index that the <see cref="ReadIndexBatcher"/> gets from the leader covers it. The
 /// barrier completes when this member has applied that index. The member's own commit index would not do, because a follower or a
-/// deposed leader may not know of the latest commits. Only the sole member of a cluster can skip the request;
+/// deposed leader may not know of the latest commits. Only the sole member of a cluster need not ask for that index;
 /// <see cref="LeadershipTracker"/> explains why.
 /// </remarks>
 internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
@@ -44,7 +44,8 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
 
     /// <summary>
     /// Like <see cref="WaitBrieflyAsync"/>, but a leader only confirms its leadership and does not wait for its applier. It
-    /// returns the leases whose revocation is committed but may not be applied; null if there was nothing to wait for.
+    /// returns the leases whose revocation is committed but may not be applied; null if the applier has caught up, so that the
+    /// local state shows all revocations.
     /// </summary>
     public async ValueTask<HashSet<long>?> FindRevokedLeasesAsync(CancellationToken cancellation)
     {

@@ -29,7 +29,10 @@ internal sealed class RenewalForwarder(MemberContext local)
     public bool IsAvailable =>
         !local.IsLeader && !local.Ending.IsCancellationRequested && Volatile.Read(ref _termWithoutBatches) != local.State.Term;
 
-    /// <summary>Returns the TTL in seconds, or <see cref="RenewalBatch.Undecided"/>.</summary>
+    /// <summary>
+    /// Renews a lease as part of a batch, and returns its TTL in seconds. If it returns <see cref="RenewalBatch.Undecided"/>, the
+    /// caller must renew the lease by a request of its own.
+    /// </summary>
     public async Task<long> RenewAsync(long id, CancellationToken cancellation)
     {
         var renewal = new Renewal(id);
@@ -94,7 +97,10 @@ internal sealed class RenewalForwarder(MemberContext local)
         }
     }
 
-    /// <summary>Replaces finished renewals with waiting ones. Returns false, which ends the sender, if none are left.</summary>
+    /// <summary>
+    /// Removes the finished renewals from a batch, and fills it with waiting ones. If it is empty then, this gives up the
+    /// caller's place among the senders and returns false.
+    /// </summary>
     private bool Refill(List<Renewal> batch)
     {
         batch.RemoveAll(each => each.Task.IsCompleted);
@@ -113,7 +119,10 @@ internal sealed class RenewalForwarder(MemberContext local)
         }
     }
 
-    /// <summary>Returns the outcome for each lease; null if the attempt must be repeated.</summary>
+    /// <summary>
+    /// Sends one batch, and returns the TTL of each lease; null if the attempt must be repeated. If batches cannot be used, all
+    /// TTLs are 0, which is <see cref="RenewalBatch.Undecided"/>.
+    /// </summary>
     private async Task<long[]?> TrySendAsync(long[] ids, CancellationToken nextLeader)
     {
         ulong term = local.State.Term;

@@ -92,7 +92,7 @@ internal static class LocalClusterHealth
 
     /// <summary>
     /// Whether to advise a compaction: at least half of the quota is used, the store has more than two revisions per key since
-    /// its last compaction, and it was never compacted, or not for two hours.
+    /// its last compaction, and it was never compacted, or has run for two hours without a compaction.
     /// </summary>
     private static bool NeedsCompaction(MemberContext local, ReplicatedState stores)
     {

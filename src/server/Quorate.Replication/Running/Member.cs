@@ -88,7 +88,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public Backend Backend { get; }
 
-    /// <summary>Whether the member started from an existing log.</summary>
+    /// <summary>
+    /// Whether the member started from an existing log. Completing an interrupted first start does not count as a restart.
+    /// </summary>
     public bool IsRestart => _local.IsRestart;
 
     public ulong LeaderId => _state.Leader;
@@ -110,7 +112,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     bool IMember.KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
 
-    /// <summary>Completes when the member has published its name and client URLs. It serves clients from then on.</summary>
+    /// <summary>
+    /// Completes when the member may serve clients, which is not before it has published its name and client URLs.
+    /// </summary>
     public Task Ready => _local.Ready;
 
     public IReadOnlyList<AlarmMember> Alarms => _parts.ReplicatedState.Alarms.All;
@@ -125,10 +129,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// <summary>The error that ended the member; null if it did not fail.</summary>
     public Exception? Failure => _local.Lifetime.Failure;
 
-    /// <summary>Whether the member ended because it was removed from the cluster.</summary>
+    /// <summary>Whether the member ends, or has ended, because it was removed from the cluster.</summary>
     public bool WasRemoved => _parts.Removal.WasRemoved;
 
-    /// <summary>Number of proposals that are not applied yet.</summary>
+    /// <summary>The number of proposals made on this member that still wait for their outcome.</summary>
     public int PendingProposals => _local.Queues.Proposals.Count;
 
     /// <summary>The parts of the member that make no progress now.</summary>
@@ -218,7 +222,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(false);
 
-    /// <summary>Runs all pending work of a member without threads on the current one. Returns false if there was none.</summary>
+    /// <summary>
+    /// For a member without threads, runs all pending work on the calling thread. Returns false if there was none.
+    /// </summary>
     /// <param name="mayRun">
     /// Returns false for the names of loops to hold back, which simulates a slow disk. Null runs all loops.
     /// </param>
@@ -250,8 +256,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => _reads.WaitAppliedAsync(index, cancellation);
 
     /// <summary>
-    /// Waits until everything committed so far is applied. Throws <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one
-    /// second.
+    /// Waits until this member has applied all entries that it knows to be committed. Throws
+    /// <see cref="EtcdErrors.TimedOutWaitingForApply"/> after one second.
     /// </summary>
     public Task CatchUpAsync(CancellationToken cancellation) => _reads.CatchUpAsync(cancellation);
 
@@ -275,7 +281,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         _parts.Leadership.MoveLeaderAsync(target, cancellation);
 
     /// <summary>
-    /// Transfers leadership to another connected voter before this member stops. Calls after the first do nothing.
+    /// If this member leads, transfers the leadership to another connected voter before it stops. Calls after the first do
+    /// nothing.
     /// </summary>
     public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
 

@@ -49,7 +49,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         return (parts, start);
     }, cancellation);
 
-    /// <summary>Closes the files, unless a member has taken them over.</summary>
+    /// <summary>Closes the log and the database, unless <see cref="CreateAsync"/> has handed them to a member.</summary>
     public void Dispose()
     {
         _opened?.Wal.Dispose();
@@ -70,7 +70,8 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         catch (StorageException error)
         {
             // A start with a stored key index does not check all pages of the database, so it meets damage only here. Delete that
-            // index and start again: the second attempt checks every page, and replaces a damaged database.
+            // index and start again: the second attempt checks every page, and replaces a damaged database. If there was no index
+            // to delete, a second attempt would do nothing different, so the error is passed on.
             Dispose();
             if (!Backend.DeleteStoredIndex(Options.Files, Options.StoredIndexPath))
             {

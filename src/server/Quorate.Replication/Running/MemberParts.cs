@@ -119,7 +119,9 @@ internal sealed class MemberParts
 
     public DivergenceCheck DivergenceCheck { get; }
 
-    /// <param name="remotes">Members that peers have reported to a joining member.</param>
+    /// <param name="remotes">
+    /// If this member is joining: the other members, as its peers have reported them. Otherwise it is empty.
+    /// </param>
     public void Start(IPeerHandler handler, IReadOnlyList<ClusterMember> remotes)
     {
         Peers.Start(handler, remotes);
@@ -175,9 +177,9 @@ internal sealed class MemberParts
         };
         var node = new RaftNode(raft, start.HardState, start.Entries, start.Configuration);
 
-        // Another version may have applied the existing entries, with other effects than they would have now. A new member that
-        // replayed them could then differ from this one. Dropping the first entry from memory forces this member, as a leader, to
-        // send new members a snapshot instead of the log.
+        // Another version of etcd or Quorate may have applied the existing entries, with other effects than they would have now.
+        // A new member that replayed them could then differ from this one. Dropping the first entry from memory forces this
+        // member, as a leader, to send new members a snapshot instead of the log.
         node.LogEntries.Compact(Math.Min(start.Applied, 1));
         return node;
     }

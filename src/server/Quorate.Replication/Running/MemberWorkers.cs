@@ -10,7 +10,9 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Running;
 
-/// <summary>Starts, steps and stops the four loops of a member.</summary>
+/// <summary>
+/// Starts, steps and stops the four loops of a member: the member loop, the log writer, the applier and the committer.
+/// </summary>
 internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier,
     DatabaseCommitter committer)
 {
@@ -68,7 +70,10 @@ internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWri
         return any;
     }
 
-    /// <summary>Stops the loops and fails all waiting calls. Without a failure, their work is written to disk.</summary>
+    /// <summary>
+    /// Stops the loops and fails all waiting calls. Unless the member has failed, it first syncs the log and commits the
+    /// database.
+    /// </summary>
     public void Stop()
     {
         StopLoops();

@@ -13,7 +13,9 @@ internal sealed class PeerConnections(MemberContext local, LostDataCheck lostDat
     private readonly MemberLog _log = local.Log;
     private readonly IPeerTransport _transport = local.Transport;
 
-    /// <param name="remotes">Members that peers have reported to a joining member.</param>
+    /// <param name="remotes">
+    /// If this member is joining: the other members, as its peers have reported them. Otherwise it is empty.
+    /// </param>
     public void Start(IPeerHandler handler, IReadOnlyList<ClusterMember> remotes)
     {
         _transport.Start(handler);
@@ -43,7 +45,8 @@ internal sealed class PeerConnections(MemberContext local, LostDataCheck lostDat
             : await local.OnLoopAsync(node => FindStanding(node.LogEntries, id), cancellation).ConfigureAwait(false);
 
     /// <summary>
-    /// Returns what the applied membership and the rest of the log say about a member; null while a snapshot hides a part of it.
+    /// Returns the status of a member according to the applied membership. It also counts as started if an unapplied entry
+    /// publishes its name. Returns null if such an entry could be hidden in a received snapshot that is not applied yet.
     /// </summary>
     public MembershipStatus? FindStanding(RaftLog log, ulong id)
     {

@@ -13,7 +13,7 @@ namespace Quorate.Replication.Spares;
 
 /// <summary>
 /// Responds to "member drain": records that a host is to leave, and says whether it can be destroyed yet. It does not move the
-/// host's seat. <see cref="SpareOfferHandler"/> does that when a spare next offers itself.
+/// host's seat, which is its position as a voter. <see cref="SpareOfferHandler"/> does that when a spare next offers itself.
 /// </summary>
 internal sealed class DrainHandler(MemberContext local, SeatChangeProposer changes, ReadBarrier reads)
 {
@@ -88,7 +88,8 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
     private async Task<(Outcome, string)> DecideAsync(string name)
     {
         // The drain is recorded, so no promotion of this host is proposed from now on. One may be in the log already, and the
-        // list of members shows it only once it is applied. The read barrier also proves that this member still leads.
+        // list of members shows it only once it is applied, so wait until the whole log is. The read barrier also proves that
+        // this member still leads.
         ulong last = await local.OnLoopAsync(node => node.LogEntries.LastIndex, local.Ending).ConfigureAwait(false);
         for (int rounds = 0; rounds == 0 || local.AppliedIndex < last; rounds++)
         {
@@ -112,14 +113,15 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
         }
 
         // If the host were destroyed with open connections, its clients would wait for their timeouts. A member closes its peer
-        // port after its clients' connections, so those are closed once it no longer responds there.
+        // port after its clients' connections, so the drain is not done while the former voter still responds at its peer URL.
         if (_leaving.TryGetValue(name, out var former)
             && await local.AskAsync(former.Member, local.Ending).ConfigureAwait(false) is { IsOurs: true })
         {
             return (Outcome.Moving, "it closes the connections of its clients");
         }
 
-        // A voter that does not know of the removal yet would still count on the vote of this host.
+        // A voter that does not know of the removal yet would still count on the vote of this host. So a majority must respond,
+        // including this leader, and no response may list the host as a voter.
         PeerAnswer[] answers = [.. (await local.AskOthersAsync(view.Voters.Where(voter => local.IsConnected(voter.Id)),
             local.Ending).ConfigureAwait(false)).Where(answer => answer.IsOurs)];
         return local.IsLeader && answers.Length + 1 >= Majority.Of(view.Voters.Length)

@@ -83,13 +83,13 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer
         }
 
         // A leader that removed itself would cause an election, so it transfers the leadership, and the next leader removes it.
-        // It removes itself only if no other voter runs a release that completes handovers.
+        // It removes itself only if no other responding voter reports that its release completes handovers.
         bool WouldComplete(ulong id) => up.GetValueOrDefault(id) is { KnowsHandovers: true };
         if (predecessor.Id == local.Id && up.Keys.Any(WouldComplete))
         {
             await local.OnLoopAsync(node => node.HandOver(WouldComplete), local.Ending).ConfigureAwait(false);
 
-            // A transfer holds up writes, so one that fails is not repeated at once.
+            // A transfer of the leadership holds up writes, so one that fails is not repeated at once.
             await local.Options.Time.PauseAsync(local.Options.RequestTimeout, local.Ending).ConfigureAwait(false);
             return;
         }

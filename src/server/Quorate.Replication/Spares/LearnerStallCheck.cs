@@ -20,7 +20,8 @@ internal sealed class LearnerStallCheck(MemberContext local)
     private long _since;
 
     /// <param name="isCutOff">
-    /// Whether the learner has the data but lacks a link that its promotion requires. Further entries bring it no closer then.
+    /// Whether the learner has the data but lacks a link to a voter, which its promotion requires. Further entries do not count
+    /// as progress then.
     /// </param>
     public async Task<bool> IsStalledAsync(ClusterMember learner, bool isCutOff, TimeSpan patience, long databaseBytes)
     {
@@ -38,13 +39,16 @@ internal sealed class LearnerStallCheck(MemberContext local)
         return overdue >= patience && overdue >= SpareList.Lifetime;
     }
 
-    /// <summary>Returns the last log index that the learner has stored, and the most bytes of the database it has had.</summary>
+    /// <summary>
+    /// Returns the last log index that the learner is known to have stored, and the most bytes of the database that any attempt
+    /// to copy it to the learner has reached.
+    /// </summary>
     private async Task<(ulong Match, long Copied)> MeasureAsync(ClusterMember learner)
     {
         ulong match = await local.OnLoopAsync(node => node.Status().Progress.GetValueOrDefault(learner.Id).Match, local.Ending)
             .ConfigureAwait(false);
 
-        // Only a new maximum counts, because a learner without space begins its copy again and again.
+        // Only a new maximum counts, because a learner without disk space begins its copy of the database again and again.
         return (match, Math.Max(local.Transport.CopiedBytes(learner.Id), _progress.Learner == learner.Id ? _progress.Copied : 0));
     }
 }

@@ -9,7 +9,9 @@ namespace Quorate.Replication.Spares;
 /// Decides on the leader whether a spare may take a seat, which is the position of one voter, and whose seat. It uses one list of
 /// members and the reports of its voters.
 /// </summary>
-/// <param name="reportOf">Returns null for a peer that has not responded, or runs Go etcd.</param>
+/// <param name="reportOf">
+/// Returns the report of the peer with a given id; null if that peer has not responded, or runs Go etcd.
+/// </param>
 internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulong, ContactListResponse?> reportOf,
     bool isPaused)
 {
@@ -42,7 +44,8 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
                 spare.Obstacle.Length > 0 ? spare.Obstacle : "another seat is being handed over");
         }
 
-        // A pause does not hold up a drain, because that host is going to be destroyed anyway.
+        // While the operator has paused the spares, they fill no vacancy and replace no silent voter. The exception is a silent
+        // voter that is being drained (IsUrgent), because its host is going to be destroyed anyway.
         SeatDecision empty = FindEmpty(spare);
         empty = isPaused && (empty.Silent is null || !IsUrgent(empty.Silent))
             ? new SeatDecision(IsFree: false, "the spares are paused") : empty;
@@ -71,8 +74,9 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
     }
 
     /// <summary>
-    /// Orders the spares that could take a seat; the lowest rank goes first. A spare whose copy may fail goes last. The crowd is
-    /// the number of remaining voters in the spare's zone, or in any zone if the spare has none.
+    /// Ranks a spare that could take a seat; the lowest rank goes first. <c>IsDoubted</c> puts a spare last if it may fail to
+    /// copy the database. <c>Crowd</c> is the number of connected voters that would remain in the spare's zone, or in any zone if
+    /// the spare has none.
     /// </summary>
     public (bool IsDoubted, int Crowd) RankOf(Spare spare, SeatDecision seat) => (spare.Doubt.Length > 0, _voters.Count(voter =>
         local.IsConnected(voter.Id) && voter.Id != seat.Leaving?.Id && ZoneOf(voter) is { Length: > 0 } zone
@@ -80,8 +84,8 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
 
     /// <summary>
     /// Returns a running voter that would remain after a learner's handover, and has no link to that learner. The two could not
-    /// form a majority without the leader, so the handover would lower the failure tolerance. Returns null for a learner that
-    /// succeeds no running voter.
+    /// form a majority without the leader, so the handover would lower the failure tolerance. Returns null if there is no such
+    /// voter, or if the learner was not added to succeed a running voter.
     /// </summary>
     public ClusterMember? FindCutOff(ClusterMember learner)
     {
@@ -90,7 +94,7 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
             return null;
         }
 
-        // Go etcd does not report its links, so the learner's own report stands for a voter that has sent none.
+        // Go etcd does not report its links. So for a voter without a report, look for the link in the learner's report.
         return Array.Find(_voters, voter => voter.Id != leaving.Id && voter.Id != local.Id && (reportOf(voter.Id) is { } report
             ? !HasLink(report, learner)
             : local.IsConnected(voter.Id) && !HasLink(local.PeerReports.ReportOf(learner.Id), voter)));
@@ -142,13 +146,16 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
     private bool IsDraining(ClusterMember voter) => local.Spares.IsDraining(voter.Name);
 
     /// <summary>
-    /// Whether somebody has asked for this voter's drain since it fell silent. The window is shorter than the silence that a
-    /// replacement needs, so a host that reboots after its drain command has failed keeps its seat.
+    /// Whether this voter's drain was requested in the last four seconds; the drain command repeats its request while it runs.
+    /// That is shorter than the five seconds of silence after which such a voter is replaced, so only a request made during the
+    /// silence can lead to this early replacement. A host that reboots after its drain command has failed therefore keeps its
+    /// seat.
     /// </summary>
     private bool IsUrgent(ClusterMember voter) => local.Spares.IsDraining(voter.Name, within: s_drainPatience * 0.8);
 
     /// <summary>
-    /// Whether a voter keeps running as a spare after it has lost its seat. Others exit, so only a drain may move them.
+    /// Whether a voter keeps running as a spare after it has lost its seat. Voters that cannot do so exit, so they are not moved
+    /// merely to even out the zones.
     /// </summary>
     private bool CanWaitAsSpare(ClusterMember voter) => voter.Id == local.Id
         ? local.Options is { CanBeSpare: true, IsEmbedded: false } : reportOf(voter.Id) is { CanBeSpare: true };
@@ -158,7 +165,8 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
     private int CountIn(string zone) => _voters.Count(voter => ZoneOf(voter) == zone);
 
     /// <summary>
-    /// Returns the time for which a majority that includes the leader has not heard from a voter; null if too few report it.
+    /// Returns the time for which a majority that includes the leader has not heard from a voter; null if too few voters report
+    /// how long it has been silent.
     /// </summary>
     private TimeSpan? SilenceOf(ClusterMember silent)
     {

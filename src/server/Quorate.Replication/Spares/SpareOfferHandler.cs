@@ -12,8 +12,9 @@ using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 namespace Quorate.Replication.Spares;
 
 /// <summary>
-/// Responds to the offers of spares. The leader begins a change only during an offer, so nothing happens without a spare.
-/// It keeps no plan: each step follows from the list of members, and is proposed only while that list is current.
+/// Responds to the offers of spares. A spare is a host that waits to become a voter, and keeps offering itself for that. The
+/// leader adds or promotes one only while it handles an offer. It keeps no plan: each step follows from the list of members, and
+/// is proposed only while that list is current.
 /// </summary>
 internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer changes, ReadBarrier reads,
     MembershipRequests members,
@@ -30,7 +31,10 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
     private bool IsPaused =>
         SparePauseRole.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
 
-    /// <summary>How many seats this member has moved to even out the zones. A day without a move resets the count.</summary>
+    /// <summary>
+    /// How many voters this member has begun to replace, as the leader, only to even out the zones. A day without a move resets
+    /// the count.
+    /// </summary>
     private int RecentSpreads => local.Options.Time.GetElapsedTime(_spreads.Last).TotalDays < 1 ? _spreads.Count : 0;
 
     /// <summary>
@@ -92,8 +96,9 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
         (SeatFinder finder, SeatDecision seat) = await FindSeatAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
         Announce(seat, spare, isCopying: learner is not null);
 
-        // A learner's id names the voter that it succeeds. If only another voter's seat is free now, the learner is removed
-        // below, so that the spare can join again with an id for that seat.
+        // Without a free seat, the offer is refused, except in two cases in which the spare's learner is removed below. Either
+        // the spare withdraws, or it could take the seat of another running voter. A learner's id encodes the voter that it
+        // succeeds, so the spare must then join again with an id for that seat.
         if (!seat.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
         {
             return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = seat.Reason };
@@ -165,7 +170,10 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
             ? new SeatDecision(IsFree: false, $"{seat.Silent!.Label} responds at its peer URL", seat.Silent) : seat);
     }
 
-    /// <summary>Returns why another spare goes first; null if none does.</summary>
+    /// <summary>
+    /// Returns why this spare must wait for a better one, which is either known or may still offer itself; null if it need not
+    /// wait.
+    /// </summary>
     private string? FindBetter(SeatFinder finder, Spare spare, SeatDecision seat, TimeSpan waited)
     {
         (bool, int) rank = finder.RankOf(spare, seat);
@@ -197,7 +205,8 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
 
         if (Array.Find(learners, learner => !IsDead(learner) && MayBeJoining(learner)) is { } joining)
         {
-            // A spare that has stalled itself displaces nobody. Otherwise two spares could displace each other without end.
+            // A spare with a Doubt may fail to copy the database, for example because its own last attempt stalled. It displaces
+            // no learner, or two such spares could displace each other without end.
             ClusterMember? cutOff = joining.HasPublished ? finder.FindCutOff(joining) : null;
             if (spare.Doubt.Length > 0
                 || !await _copy.IsStalledAsync(joining, cutOff is not null, PatienceWith(joining, view, spare),
@@ -225,8 +234,10 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
             ? SpareList.Lifetime : SeatFinder.PatienceOf(spare);
 
     /// <summary>
-    /// Whether a learner may be on its way to a vote, and is not meant to stay a learner. Until a learner that runs Quorate has
-    /// reported which it is, it counts as a spare.
+    /// Whether a learner may be on its way to a vote, and is not meant to stay a learner. That holds for a connected learner that
+    /// has not published itself yet, or reports that it is a spare. Without a report, it counts as a spare if it runs Quorate,
+    /// which <c>HonoursProposalTerms</c> shows. For a disconnected learner, it holds until it has been silent for
+    /// <see cref="SpareList.Lifetime"/>.
     /// </summary>
     private bool MayBeJoining(ClusterMember learner) => !local.IsConnected(learner.Id)
         ? local.Silence.Of(learner.Id) < SpareList.Lifetime
@@ -236,7 +247,8 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
     /// <summary>
     /// Promotes a learner, in the order that keeps the quorum safest. A dead voter is removed before the promotion, because an
     /// additional voter would raise the quorum, and the cluster would then depend on the newcomer. A running voter is removed
-    /// afterwards, by <see cref="HandoverCompletion"/>, because the cluster would tolerate one failure less in between.
+    /// afterwards, by <see cref="HandoverCompletion"/>, because removing it first would let the cluster tolerate one failure less
+    /// until the promotion.
     /// </summary>
     private async Task PromoteAsync(ClusterView view, ClusterMember learner, Spare spare, SeatDecision seat, SeatFinder finder,
         Func<bool> isWilling)
@@ -268,7 +280,10 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
         local.Changes.Record("MemberPromote", $"promoted {spare.Name}, because {seat.Reason}");
     }
 
-    /// <summary>Shows a pending replacement in status, for as long as a spare is there to make it.</summary>
+    /// <summary>
+    /// Reports the pending replacement of a silent voter as a concern in the cluster's status. The concern ends when the voter
+    /// returns or is removed, or when no spare is there to replace it. Without a silent voter, this does nothing.
+    /// </summary>
     private void Announce(SeatDecision seat, Spare spare, bool isCopying)
     {
         long since = local.Options.Time.GetTimestamp();

@@ -14,7 +14,7 @@ namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// Starts a member (spec 04 §8, 05 §7). If there is a log, the member continues from it; otherwise it forms a new cluster or
-/// joins an existing one. Throws a <see cref="BootstrapException"/> with etcd's message if that is impossible.
+/// joins an existing one. Throws a <see cref="BootstrapException"/> if that is impossible.
 /// </summary>
 internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
 {
@@ -56,8 +56,8 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     }
 
     /// <summary>
-    /// Throws if the directory has no log, but a database with applied entries. The member has then lost its log, and must not
-    /// join as an empty one.
+    /// For a data directory without a log: throws if it has a database with applied entries. The member has then lost its log,
+    /// and must not join as an empty one.
     /// </summary>
     public void CheckEmpty()
     {
@@ -200,7 +200,8 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         ulong last = entries.Count > 0 ? entries[^1].Index : start.Index;
         if (backend.ConsistentIndex > last)
         {
-            // Entries are applied only after they are durable here, so acknowledged entries are missing from the log.
+            // The database is ahead of the log. Entries are applied only after they are durable in the log, so the log has lost
+            // entries that this member has acknowledged.
             throw new BootstrapException(
                 $"the log {options.LogDirectory} ends at index {last}, but the database {options.DatabasePath} has the "
                 + $"effects of entries up to {backend.ConsistentIndex}: the end of the log is lost; {Remedy}");
@@ -208,8 +209,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
 
         if (start.Term == 1 && entries.Count == 0 && _lineage.Read() is null)
         {
-            // Only a restore makes a snapshot of term 1 without entries after it. Since there is no lineage, a tool that knows no
-            // lineages has restored this directory.
+            // Only a restore makes a snapshot of term 1 without entries after it. Quorate's restore also stores a lineage, which
+            // tells the restored cluster from its original. There is none here, so another tool, such as etcd's, has restored
+            // this directory.
             _lineage.Write(Lineage.RestoredElsewhere);
         }
 

@@ -1,6 +1,9 @@
 namespace Quorate.Server.Replication;
 
-/// <summary>The member cannot start with these options and this data directory. The message is etcd's (spec 06 §7.3).</summary>
+/// <summary>
+/// The member cannot start with these options and this data directory. Where etcd has the same error, the message is etcd's
+/// (spec 06 §7.3).
+/// </summary>
 public class BootstrapException : Exception
 {
     public BootstrapException(string message)
@@ -19,6 +22,8 @@ public class BootstrapException : Exception
     /// <summary>Whether the cause is that the member began without data, although a member with its id has run before.</summary>
     internal bool HasRunBefore { get; init; }
 
-    /// <summary>Whether the member has bootstrapped a second cluster with the id of its original one.</summary>
+    /// <summary>
+    /// Whether the member has bootstrapped, or was about to bootstrap, a second cluster beside the one that has its data.
+    /// </summary>
     internal bool IsSecondCluster { get; init; }
 }

@@ -37,15 +37,21 @@ internal sealed record BootstrapResult
     public ulong SnapshotIndex { get; init; }
 
     /// <summary>
-    /// The size in bytes of the entries between <see cref="SnapshotIndex"/> and <see cref="Applied"/>. They count towards the
-    /// next snapshot.
+    /// The size in bytes of the entries after <see cref="SnapshotIndex"/>, up to and including <see cref="Applied"/>. They count
+    /// towards the next snapshot.
     /// </summary>
     public long AppliedBytes { get; init; }
 
-    /// <summary>Members that peers have reported to a joining member, which has no log yet.</summary>
+    /// <summary>
+    /// If this member is joining: the other members, as its peers have reported them. It has no entries yet from which it could
+    /// learn them. For every other start, the list is empty.
+    /// </summary>
     public IReadOnlyList<ClusterMember> Remotes { get; init; } = [];
 
-    /// <summary>Whether a log existed before this start.</summary>
+    /// <summary>
+    /// Whether the member continues from an existing log. It is false for a first start, and for one that completes an
+    /// interrupted first start.
+    /// </summary>
     public bool IsRestart { get; init; }
 
     public IReadOnlyList<string> StoredPeerUrls => Cluster.View.Members.GetValueOrDefault(Id)?.PeerUrls ?? [];

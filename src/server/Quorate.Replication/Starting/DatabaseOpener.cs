@@ -81,7 +81,8 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
     };
 
     /// <summary>
-    /// Waits while another process has the database open, without a time limit, and logs that once (spec 06 §7.3).
+    /// Pauses between two attempts to lock a database that another process has open. The attempts have no time limit, so this
+    /// logs the wait once, after ten seconds (spec 06 §7.3).
     /// </summary>
     private void WaitForLockHolder(long begin)
     {

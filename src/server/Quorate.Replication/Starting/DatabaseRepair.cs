@@ -20,7 +20,10 @@ internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport trans
 
     private readonly IFileSystem _files = options.Files;
 
-    /// <summary>Returns false if no other member gave a database that fits.</summary>
+    /// <summary>
+    /// Fetches the database of another member of this cluster, and stores it for the restart to install. Returns false if no
+    /// member sent one that is at least as new as the last snapshot in this member's log.
+    /// </summary>
     public async Task<bool> HealAsync(SnapshotFiles snapshots, CancellationToken cancellation)
     {
         WalSnapshot start = WriteAheadLog.Snapshots(_files, options.LogDirectory).MaxBy(snapshot => snapshot.Index);
@@ -87,8 +90,8 @@ internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport trans
     }
 
     /// <summary>
-    /// Stores a copied database where that of a received snapshot would be. Returns false if it is older than the start of this
-    /// member's log.
+    /// Stores a copied database as if it had come with a snapshot from the leader, so that the restart installs it. Returns false
+    /// if it has no applied entries, or is older than <paramref name="start"/>, the last snapshot in this member's log.
     /// </summary>
     private bool TryAdopt(SnapshotFiles snapshots, WriteAheadLog wal, WalSnapshot start, HardState state, ulong clusterId,
         string copy)

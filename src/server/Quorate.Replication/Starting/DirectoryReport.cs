@@ -39,7 +39,10 @@ public sealed record DirectoryReport
     /// <summary>The index of the last entry whose effects are in the database.</summary>
     public required ulong DatabaseIndex { get; init; }
 
-    /// <summary>The revision of the store at <see cref="DatabaseIndex"/>.</summary>
+    /// <summary>
+    /// The newest revision for which the database has a row of a key; 1 if there is none. That is the revision of the store at
+    /// <see cref="DatabaseIndex"/>, unless a compaction has removed the newest row.
+    /// </summary>
     public required long Revision { get; init; }
 
     /// <summary>The version of the database format; null before 3.6.</summary>
@@ -51,7 +54,9 @@ public sealed record DirectoryReport
     /// <summary>Whether the newest snapshot or the log after it contains keys of the v2 API.</summary>
     public required bool HasOldKeys { get; init; }
 
-    /// <summary>The member's entry in the membership; without a name and URLs if it was removed.</summary>
+    /// <summary>
+    /// The member's entry in the membership; without a name and URLs if it is not listed, as after its removal.
+    /// </summary>
     public ClusterMember Member => Cluster.Members.GetValueOrDefault(MemberId) ?? new ClusterMember(MemberId, [], "", [], false);
 
     public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
@@ -66,10 +71,16 @@ public sealed record DirectoryReport
 
     internal bool IsFenced { get; private init; }
 
-    /// <summary>Why no member can start on this log; null if the log is whole.</summary>
+    /// <summary>
+    /// Why a recovery cannot continue the log, for example because it is damaged or its snapshot file is lost; null if
+    /// <c>ReadOrSalvage</c> has found no such fault, or was not used.
+    /// </summary>
     internal string? Damage { get; private init; }
 
-    /// <summary>The file of the newest snapshot, if it is missing, damaged or unreadable; otherwise null.</summary>
+    /// <summary>
+    /// The path of the newest snapshot's file, if it is missing, damaged or unreadable; otherwise null. A report of a salvaged
+    /// log says that in <c>Damage</c> instead.
+    /// </summary>
     internal string? LostSnapshotFile { get; private init; }
 
     /// <summary>Why the database cannot be used, so that the report comes from the log alone; otherwise null.</summary>
@@ -88,7 +99,10 @@ public sealed record DirectoryReport
 
     internal ForcedRecovery Recovery => new(MemberId, Applied ?? Cluster, Pending, State, (LastIndex, LastTerm));
 
-    /// <summary>Whether a recovery cannot continue the log, and makes a <see cref="WalRebuilder"/>.</summary>
+    /// <summary>
+    /// Whether a recovery must write a new log with <see cref="WalRebuilder"/>, because this one is damaged or removes its own
+    /// member.
+    /// </summary>
     internal bool NeedsNewLog => Damage is not null || Recovery.IsRemoved;
 
     private List<Entry> Entries { get; init; } = [];
@@ -144,7 +158,8 @@ public sealed record DirectoryReport
     }
 
     /// <summary>
-    /// Like <see cref="Read"/>, but if only the log is damaged, reports the database and the entries after it that are left.
+    /// Like <see cref="Read"/>, but if the log or its snapshot file is damaged, or the log does not fit the database, it reports
+    /// the database and those later entries that can still be read, and sets <c>Damage</c>.
     /// </summary>
     internal static DirectoryReport ReadOrSalvage(IFileSystem databases, string path, string? wal)
     {
@@ -235,7 +250,9 @@ public sealed record DirectoryReport
         };
     }
 
-    /// <summary>Collects the name and the URLs of a member that the membership does not list; null without peer URLs.</summary>
+    /// <summary>
+    /// Collects the name and the URLs of a member that the membership does not list; null if no peer URL is found.
+    /// </summary>
     private static ClusterMember? FindFormer(ulong id, ClusterView applied, Snapshot? snapshot, List<Entry> entries)
     {
         IEnumerable<ClusterMember> saved = snapshot is { Data.Length: > 0 } ? V2Membership.Parse(snapshot.Data).Members : [];

@@ -38,7 +38,10 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
         }
     }
 
-    /// <summary>Returns why the member must not serve clients; null if it may, or if its flags lift the fence.</summary>
+    /// <summary>
+    /// Returns the recorded reason why the member must not serve clients; null if there is none. It deletes the record and
+    /// returns null at a first start, with --force-new-cluster, or if --divergence-check is not "stop".
+    /// </summary>
     public string? RecallDivergence(bool isRestart)
     {
         if (_diverged.Read() is not [string reason, ..])
@@ -72,7 +75,8 @@ internal sealed class Fences(MemberOptions options, MemberLog log)
     {
         // A leader's claim that this member has lost entries is proof only if both have the same lineage. A Go leader does not
         // tell its lineage. If it had missed a restore, it would still lead the old cluster, and its claims would fence all
-        // restored members.
+        // restored members. So a restored or recovered member (IsRebuilt) believes only a leader that runs Quorate, which
+        // HonoursProposalTerms shows.
         bool isProven = local.Lineage is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch

@@ -80,7 +80,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>
-    /// If several clusters answer, as after a restore that a member has missed, keeps the one that expects this member.
+    /// If several clusters answer, as after a restore that a member has missed, keeps the answers of the one that lists an
+    /// unstarted member at this member's peer URLs. If none does, it keeps all answers.
     /// </summary>
     private RemoteCluster[] SelectOwnCluster(RemoteCluster[] answers)
     {
@@ -122,7 +123,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     /// Uses the answer of the member with the highest applied index. A lagging member may not know of this member yet, or may
     /// still list a former member with the same address; under that id, this member would break the promises that the former one
     /// gave by its votes. At least half of the other voters must have answered, so that one of them has applied the change that
-    /// added this member. etcd's members do not report their index, so beside them the first answer that matches is used.
+    /// added this member. etcd's members do not report their index, so if one of them has answered, the first answer that matches
+    /// --initial-cluster is used.
     /// </summary>
     private async Task<(ulong ClusterId, ClusterMember[] Members)> MatchBestAsync(RemoteCluster[] answers,
         CancellationToken cancellation)
@@ -207,7 +209,8 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>
-    /// Checks that this member supports the cluster version. During a downgrade, it has to be the next higher minor version.
+    /// Checks that the cluster version, as the other members report it, is not newer than this member's version. During a
+    /// downgrade, the cluster version must be exactly one minor version above this member's.
     /// </summary>
     private async Task CheckCompatibleAsync(ClusterMember[] members, CancellationToken cancellation)
     {

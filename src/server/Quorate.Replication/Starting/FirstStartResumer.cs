@@ -26,8 +26,8 @@ internal sealed class FirstStartResumer(MemberOptions options, MemberLog log, Fi
         {
             if (options.UsesJoin)
             {
-                // With --join, the member was either founding a cluster of one, whose id derives from its own id, or joining as a
-                // learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
+                // With --join, the member was either founding a cluster of one, whose cluster id derives from the member's id, or
+                // joining as a learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
                 return start.Cluster.View.ClusterId != MemberIds.OfCluster([start.Id]) ? start : ResumeForming(start,
                     [new ClusterMember(start.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false)]);
             }

@@ -28,7 +28,7 @@ internal sealed class ForcedRecovery
 
     /// <param name="applied">The membership in the database.</param>
     /// <param name="pending">The entries of the log whose effects are not in the database.</param>
-    /// <param name="last">The end of the log.</param>
+    /// <param name="last">The index and term of the log's last entry.</param>
     public ForcedRecovery(ulong own, ClusterView applied, IEnumerable<Entry> pending, HardState state,
         (ulong Index, ulong Term) last)
     {
@@ -40,12 +40,15 @@ internal sealed class ForcedRecovery
     }
 
     /// <summary>
-    /// Whether the database or the log removes this member. No later entry can undo that, so the member needs a
-    /// <see cref="WalRebuilder"/> first.
+    /// Whether the database or the log removes this member. No later entry can undo that, so <see cref="WalRebuilder"/> must
+    /// write a new log before the recovery.
     /// </summary>
     public bool IsRemoved => _applied.Removed.Contains(_own) || Pending(ConfChangeType.RemoveNode).Contains(_own);
 
-    /// <summary>Whether the membership has this member. One that is joining may not have received its own addition.</summary>
+    /// <summary>
+    /// Whether the database lists this member, or a later entry of the log adds it. A member that is joining may not have
+    /// received its own addition.
+    /// </summary>
     public bool IsListed => Ids.Contains(_own);
 
     private IEnumerable<ulong> Ids =>
@@ -56,7 +59,10 @@ internal sealed class ForcedRecovery
     private bool MayBeLearner => _applied.Members.GetValueOrDefault(_own) is { IsLearner: true }
         || Pending(ConfChangeType.AddLearnerNode).Contains(_own);
 
-    /// <summary>Begins a new lineage and appends the changes. Returns what it has appended, which is durable.</summary>
+    /// <summary>
+    /// Stores a new lineage, which tells the recovered cluster from its original, and appends the membership changes to the log.
+    /// Returns the hard state and the entries that it has written and synced.
+    /// </summary>
     /// <param name="peerUrls">New peer URLs of the member; null keeps them. Required unless it <see cref="IsListed"/>.</param>
     public (HardState State, Entry[] Entries) Write(WriteAheadLog log, LineageFile lineage, Random random,
         IReadOnlyList<string>? peerUrls)

@@ -13,8 +13,8 @@ namespace Quorate.Replication.Starting;
 /// has the names and client URLs that members have published in entries which are not in the database yet.
 /// </param>
 /// <param name="FormerVoters">
-/// The voters before the last committed entry, if that is a change; otherwise null. A leader counts majorities of these until it
-/// has applied the change.
+/// The voters before the last committed entry, if that entry is a membership change and not one of the cluster's initial entries;
+/// otherwise null. A leader counts majorities of these until it has applied the change.
 /// </param>
 internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterView View)> Views,
     IReadOnlyList<ulong>? FormerVoters)
@@ -47,7 +47,10 @@ internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterVi
             last.Select(entry => VotersBefore(RaftWire.DecodeConfChange(entry.Data), views[0].View)).FirstOrDefault());
     }
 
-    /// <summary>Returns whether the entry has changed the members or their peer URLs.</summary>
+    /// <summary>
+    /// Applies an entry to the membership. Returns true if it is a valid configuration change, and false for all others,
+    /// including those that only publish a member's name and client URLs.
+    /// </summary>
     private static bool Apply(ClusterStore cluster, Entry entry)
     {
         if (entry.Type != EntryType.ConfChange)

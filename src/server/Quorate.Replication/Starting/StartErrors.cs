@@ -10,7 +10,9 @@ internal static class StartErrors
 
     public const string SecondCluster = "this member has bootstrapped a second cluster with the id of its original cluster";
 
-    /// <summary>The member has no data, but a peer knows that a member with its id has run.</summary>
+    /// <summary>
+    /// Returns the error for a member that has no data, although a peer knows that a member with its id has run.
+    /// </summary>
     public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
         new($"member {id:x} has already been bootstrapped")
         {
@@ -20,7 +22,9 @@ internal static class StartErrors
                 + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",
         };
 
-    /// <summary>The member was just restored, but a peer knows that a member with its id has run.</summary>
+    /// <summary>
+    /// Returns the error for a member that was just restored, although a peer knows that a member with its id has run.
+    /// </summary>
     public static BootstrapException RestoredBesideOldMember(ulong id, MemberOptions options, string url) =>
         new($"member {id:x} has already been bootstrapped")
         {
@@ -29,7 +33,10 @@ internal static class StartErrors
                 + $"cluster that you want, {Replace(id, options)}",
         };
 
-    /// <summary>The member would bootstrap an empty cluster, although a peer has restored or recovered data.</summary>
+    /// <summary>
+    /// Returns the error for a member that has bootstrapped an empty cluster or is about to, although a peer has restored or
+    /// recovered data.
+    /// </summary>
     public static BootstrapException EmptyBesideData(MemberOptions options, string url, RemoteCluster other) =>
         new($"lineage mismatch: {options.DataDirectory} is empty, but the member at {url} has data of lineage {other.Lineage}")
         {
@@ -42,7 +49,9 @@ internal static class StartErrors
                 + $". If you do want an empty cluster, stop that member, and move {options.DataDirectory} away",
         };
 
-    /// <summary>The only member of a new cluster has found that it belongs to an older one.</summary>
+    /// <summary>
+    /// Returns the advice for a member that has founded a cluster alone, and then finds that an older cluster still lists it.
+    /// </summary>
     /// <param name="url">The peer URL of the member of the older cluster.</param>
     public static string DescribeSecondFounding(ulong id, MemberOptions options, string url) =>
         $"the member at {url} knows {options.Name} as a member that has run before, so {options.DataDirectory} was lost or "
@@ -72,7 +81,7 @@ internal static class StartErrors
             + $"after a start without this disk. Put the data of that member back, or {Rejoin(options)}",
     };
 
-    /// <summary>The steps that give a removed member a new id.</summary>
+    /// <summary>Returns the steps with which an operator lets a removed member join again under a new id.</summary>
     public static string Rejoin(MemberOptions options)
     {
         string log = string.IsNullOrEmpty(options.WalDirectory) ? "" : $" and {options.WalDirectory}";

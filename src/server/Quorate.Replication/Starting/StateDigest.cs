@@ -14,7 +14,7 @@ namespace Quorate.Replication.Starting;
 /// </summary>
 internal static class StateDigest
 {
-    /// <summary>One pass over the rows remembers at most this many keys, in about 100 MB.</summary>
+    /// <summary>One pass over the rows of the key bucket remembers at most this many keys, in about 100 MB.</summary>
     private const int KeysInPass = 4_000_000;
 
     private const byte KeyTag = 0x0a;

@@ -17,8 +17,10 @@ namespace Quorate.Replication.Starting;
 /// </summary>
 internal static class WalRebuilder
 {
-    /// <summary>Returns the recovery that continues the new log.</summary>
-    /// <param name="own">The member with its peer URLs.</param>
+    /// <summary>
+    /// Writes the new log and its snapshot, and returns the recovery that will append the removals of the other members to it.
+    /// </summary>
+    /// <param name="own">The member that is being recovered, with the peer URLs that it has afterwards.</param>
     public static ForcedRecovery Write(IFileSystem files, string snapshotDirectory, string walDirectory, DirectoryReport report,
         ClusterMember own)
     {

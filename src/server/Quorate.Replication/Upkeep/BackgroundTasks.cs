@@ -11,7 +11,7 @@ namespace Quorate.Server.Operations;
 
 /// <summary>
 /// The member's tasks with timers of their own: automatic compaction, corruption checks, and warnings about the size of the
-/// database and the number of open files.
+/// database, free disk space, the number of open files, and parts that make no progress.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BackgroundTasks : IAsyncDisposable
@@ -86,7 +86,8 @@ public sealed class BackgroundTasks : IAsyncDisposable
     }
 
     /// <summary>
-    /// Warns once when the database reaches 80 % and 90 % of its quota, and again if it does so after it has shrunk.
+    /// Warns once when the database reaches 80 % and 90 % of its quota, and again if it does so after it has shrunk. It also
+    /// warns each time that free disk space becomes low.
     /// </summary>
     private Task WatchSpace()
     {

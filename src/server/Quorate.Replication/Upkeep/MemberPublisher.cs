@@ -8,7 +8,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 
-/// <summary>Publishes the member's name and client URLs through the log. Then the member is ready for clients.</summary>
+/// <summary>
+/// Publishes the member's name and client URLs through the log. Then the member is ready for clients, unless
+/// <c>MemberOptions.AwaitsAdmission</c> makes it wait longer.
+/// </summary>
 internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;

@@ -19,8 +19,8 @@ public sealed record OperationsOptions
     public required TimeSpan CompactionHashInterval { get; init; }
 
     /// <summary>
-    /// Whether a difference between those hashes raises an alarm, which stops all writes to the cluster. Otherwise it is only
-    /// logged.
+    /// Whether a difference between the hashes that members store at compactions raises an alarm, which stops all writes to the
+    /// cluster. If false, the difference is only logged.
     /// </summary>
     public bool CompactionHashAlarm { get; init; }
 }

@@ -106,8 +106,9 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     }
 
     /// <summary>
-    /// Shortens the first election timeout once peers are connected: if there is a leader, it will contact this member soon (spec
-    /// 04 §9.2).
+    /// Shortens the first election timeout to about two ticks if at least two peers connect within five seconds of the start. A
+    /// leader, if there is one, will then contact this member soon, so waiting longer would only delay an election
+    /// (spec 04 §9.2).
     /// </summary>
     private void FastForward()
     {

@@ -22,7 +22,10 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
 {
     private const double WarningShare = 0.8;
 
-    /// <summary>The alarm ends below this share of the limit, so that it does not come and go with each write.</summary>
+    /// <summary>
+    /// The alarm can end only when the data is below this share of the memory limit, so that it does not come and go with each
+    /// write.
+    /// </summary>
     private const double ClearShare = 0.95;
 
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);

@@ -13,7 +13,9 @@ namespace Quorate.Replication.Upkeep.Alarms;
 /// </summary>
 internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Proposer proposer)
 {
-    /// <summary>The alarm ends when the data has been below this share of the quota for <see cref="s_settling"/>.</summary>
+    /// <summary>
+    /// The alarm can end only when the database has been below this share of the quota for <see cref="s_settling"/>.
+    /// </summary>
     private const double ClearShare = 0.9;
 
     private static readonly TimeSpan s_settling = TimeSpan.FromSeconds(5);
@@ -57,8 +59,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     /// </summary>
     public void Tick()
     {
-        // Decide first on the peers' last answers. Asking them again may take long if one hangs, and the reserved disk space
-        // could run out meanwhile.
+        // Decide first on what the other voters last said about their disk space. Asking them again (CheckDisk) may take long if
+        // one hangs, and the reserved disk space could run out meanwhile.
         RaiseIfDiskIsFull();
         CheckDisk();
         if (!MayHaveOwnAlarm || !(local.Disk.HasSpace || _othersHaveSpace)

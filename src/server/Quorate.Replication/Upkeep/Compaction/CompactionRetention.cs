@@ -5,8 +5,8 @@ using Quorate.Protocol;
 namespace Quorate.Server.Operations.Compaction;
 
 /// <summary>How much history automatic compaction keeps: a period or a number of revisions (spec 03 §5.1).</summary>
-/// <param name="Period">The period to keep; zero if a number of revisions is configured.</param>
-/// <param name="Revisions">The number of revisions to keep; 0 if a period is configured.</param>
+/// <param name="Period">The period to keep; zero if a number of revisions is configured, or compaction is off.</param>
+/// <param name="Revisions">The number of revisions to keep; 0 if a period is configured, or compaction is off.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public readonly record struct CompactionRetention(TimeSpan Period, long Revisions)
 {
@@ -15,9 +15,9 @@ public readonly record struct CompactionRetention(TimeSpan Period, long Revision
     public bool IsOff => Period <= TimeSpan.Zero && Revisions <= 0;
 
     /// <summary>
-    /// Parses --auto-compaction-mode and --auto-compaction-retention. A whole number means hours or revisions. Any other text
-    /// must be a duration; in revision mode, its nanoseconds are the number of revisions. Throws a <see cref="FormatException"/>
-    /// otherwise.
+    /// Parses --auto-compaction-mode and --auto-compaction-retention. Empty text turns compaction off. A whole number means hours
+    /// in periodic mode, and revisions in revision mode. Any other text must be a duration, or a <see cref="FormatException"/> is
+    /// thrown; in revision mode, its nanoseconds are the number of revisions.
     /// </summary>
     public static CompactionRetention Parse(string mode, string text)
     {
@@ -32,7 +32,8 @@ public readonly record struct CompactionRetention(TimeSpan Period, long Revision
             return isPeriodic ? Parse(mode, $"{number}h") : new(TimeSpan.Zero, number);
         }
 
-        // etcd refuses days. Taking their nanoseconds for revisions would silently turn compaction off.
+        // In revision mode, refuse a duration in days ("d"), as etcd does. Its nanoseconds would be so many revisions that
+        // compaction would silently be off.
         if (!Durations.TryParse(text, out TimeSpan duration) || (!isPeriodic && text.Contains('d', StringComparison.Ordinal)))
         {
             throw new FormatException($"error parsing CompactionRetention: time: invalid duration \"{text}\"");

@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Operations.Compaction;
 
-/// <summary>Proposes automatic compactions on a member, without a user.</summary>
+/// <summary>Proposes automatic compactions through a member's log. The requests name no authenticated user.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MemberCompaction(IMember member) : ICompactionTarget
 {

@@ -5,8 +5,8 @@ using Quorate.Storage.Files;
 namespace Quorate.Server.Operations.Compaction;
 
 /// <summary>
-/// Keeps the history of a period. It samples the revision ten times per period, or ten times an hour for longer periods, and
-/// compacts at the oldest sample within the period (spec 03 §5.1).
+/// Compacts the key history automatically, and keeps that of a given period. It samples the revision ten times per period, or ten
+/// times an hour for longer periods, and compacts at the oldest sample within the period (spec 03 §5.1).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period, TimeProvider time)
@@ -47,7 +47,10 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
         while (await timer.WaitForNextTickAsync(cancellation).ConfigureAwait(false));
     }
 
-    /// <summary>Takes a sample, and compacts if it is time to. Called once per interval.</summary>
+    /// <summary>
+    /// Samples the current revision. It compacts once the samples span the whole period, and then at most once per period, or per
+    /// hour if the period is longer. Called once per <c>Interval</c>.
+    /// </summary>
     public async Task TickAsync(CancellationToken cancellation)
     {
         Sample();
@@ -86,9 +89,9 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
     }
 
     /// <summary>
-    /// Loads the stored samples, or takes the first one, and returns the time until the next sample. However long the member
-    /// seems to have been down, that counts as one interval at most. So a wrong system clock can shorten the retained history by
-    /// no more than one interval.
+    /// Loads the stored samples of the revision, or takes a first sample if there are none that fit, and returns the time until
+    /// the next sample. However long the member seems to have been down, that counts as one interval at most. So a wrong system
+    /// clock can shorten the retained history by no more than one interval.
     /// </summary>
     private TimeSpan Resume()
     {

@@ -10,8 +10,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Operations.Corruption;
 
 /// <summary>
-/// Compares the members' key histories by their hashes, and raises an alarm for a member that differs (spec 03 §5.3). Each method
-/// makes one check; the caller schedules them.
+/// Compares the members' key histories by their hashes, and raises an alarm for a member that differs (spec 03 §5.3). Each public
+/// method makes one check; the caller schedules them.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
@@ -155,7 +155,10 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         }
     }
 
-    /// <summary>Compares a follower's hash with the leader's, taken before and after it. Returns null if they agree.</summary>
+    /// <summary>
+    /// Compares a follower's hash with two of the leader's, taken before and after the follower was asked. Returns a description
+    /// of the mismatch; null if none is found, which includes hashes that cannot be compared.
+    /// </summary>
     private static string? FindMismatch(KeyHash follower, KeyHash before, KeyHash after)
     {
         if (follower.Revision > after.Revision)
@@ -172,7 +175,8 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
     }
 
     /// <summary>
-    /// Raises an alarm for each member whose hash differs from the majority's, or for the cluster if there is no majority.
+    /// Raises an alarm for each member whose hash differs from the majority's, or one for the whole cluster (member id 0) if no
+    /// hash has a majority.
     /// </summary>
     private async Task RaiseForMinorityAsync(ILookup<uint, ulong> byHash, int members, CancellationToken cancellation)
     {
@@ -199,7 +203,10 @@ public sealed class CorruptionChecks(IMember member, IPeerTransport transport)
         return answers;
     }
 
-    /// <summary>Raises a CORRUPT alarm. Versions before 3.6 do not name the corrupt member.</summary>
+    /// <summary>
+    /// Raises a CORRUPT alarm. It names the corrupt member only if this member emulates etcd 3.6 or later, because earlier
+    /// versions send the id 0.
+    /// </summary>
     private async Task RaiseAsync(ulong id, CancellationToken cancellation)
     {
         var alarm = new AlarmRequest

@@ -45,8 +45,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     public Task Ended { get; private set; } = Task.CompletedTask;
 
     /// <summary>
-    /// Keeps the member from serving clients if a divergence was recorded before this start. It must be called before the member
-    /// serves any.
+    /// Keeps the member from serving clients if a divergence was recorded before this start, unless its flags override that. It
+    /// must be called before the member serves any.
     /// </summary>
     public void Recall() => _response.Recall();
 
@@ -131,8 +131,8 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     }
 
     /// <summary>
-    /// Updates the suspicion against a peer: a difference strengthens it, and agreement clears it. An inconclusive comparison
-    /// changes nothing.
+    /// Updates the suspicion against a peer: a difference strengthens it, and equal hashes clear it. If only the revisions have
+    /// differed, equal revisions at a moment without writes clear it too. Any other result changes nothing.
     /// </summary>
     private void Count(KeyComparisonResult finding)
     {
@@ -187,7 +187,9 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     /// </summary>
     private bool IsMajority(IEnumerable<ulong> ids) => local.Cluster.Voters.HasMajority(voter => ids.Contains(voter.Id));
 
-    /// <param name="Rounds">The rounds in which a peer has differed since it last agreed.</param>
+    /// <param name="Rounds">
+    /// The number of rounds in which a peer has differed since it last agreed. It stops growing at <c>Confirmations</c>.
+    /// </param>
     /// <param name="IsOfHashes">
     /// Whether the peer's hash has differed, and not only its revision. Equal revisions in a later round then do not clear the
     /// suspicion.

@@ -6,8 +6,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep.Corruption;
 
 /// <summary>
-/// What a member does about a confirmed difference: it warns, or it stops serving clients. A member that has stopped serving
-/// still votes and stores entries. Its log is as good as any other, and acknowledged writes may depend on it.
+/// What a member does about a confirmed difference between its keys and a peer's: it warns, or it stops serving clients. A member
+/// that has stopped serving still votes and stores entries. Its log is as good as any other, and acknowledged writes may depend
+/// on it.
 /// </summary>
 internal sealed class DivergenceResponse(MemberContext local)
 {
@@ -18,7 +19,9 @@ internal sealed class DivergenceResponse(MemberContext local)
     private readonly Fences _fences = new(local.Options, local.Log);
     private readonly Dictionary<ulong, string> _warnings = [];
 
-    /// <summary>Keeps a member from serving if it had stopped before this start, unless its operator overrides that.</summary>
+    /// <summary>
+    /// Keeps the member from serving clients if an earlier run recorded that it had diverged, unless its operator overrides that.
+    /// </summary>
     public void Recall()
     {
         if (_fences.RecallDivergence(local.IsRestart) is { } reason)
@@ -41,7 +44,10 @@ internal sealed class DivergenceResponse(MemberContext local)
 
     public bool HasWarnedOf(ulong peer) => _warnings.ContainsKey(peer);
 
-    /// <param name="outsider">The one of the two members that differs from a majority; null if there is no majority.</param>
+    /// <param name="outsider">
+    /// Whichever of this member and <paramref name="peer"/> differs from a majority of the voters; null if no majority is known
+    /// to agree.
+    /// </param>
     public void Warn(ClusterMember peer, string beginning, ClusterMember? outsider)
     {
         string difference = $"the keys of {peer.Name} and {_options.Name} differ; the difference began {beginning}";

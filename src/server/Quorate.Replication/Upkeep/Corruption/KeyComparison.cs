@@ -31,21 +31,26 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     private readonly TimeProvider _time = local.Options.Time;
 
     /// <summary>
-    /// For each peer, the revision of a compaction for which it has no stored hash. It is not asked for that hash again, because
-    /// each failed request adds a line to its log.
+    /// For each peer, the revision of a compaction for whose stored hash it gave no usable answer. It is not asked for that hash
+    /// again, because each failed request adds a line to the peer's log.
     /// </summary>
     private readonly Dictionary<ulong, long> _notStored = [];
 
-    /// <summary>For each peer, the last compaction whose stored hashes were compared.</summary>
+    /// <summary>
+    /// For each peer, the revision of the last compaction for which its stored hash was compared with this member's.
+    /// </summary>
     private readonly Dictionary<ulong, long> _lastStored = [];
     private long _lastAgreed;
 
-    /// <summary>The longest time that a peer has needed for a hash, in the last round with hashes and the one before.</summary>
+    /// <summary>
+    /// The longest time that any peer has taken to answer a hash request. <c>Last</c> counts from the start of the last round
+    /// that computed hashes, and <c>Before</c> is the value that it had until then.
+    /// </summary>
     private (TimeSpan? Last, TimeSpan? Before) _took;
 
     /// <summary>
-    /// How long peers take to compute a hash. It is the shorter time of the last two rounds, so that a single late response does
-    /// not postpone the comparisons for long.
+    /// How long peers take to compute a hash. It is the shorter time of the last two rounds that computed hashes, so that a
+    /// single late response does not postpone the comparisons for long.
     /// </summary>
     public TimeSpan HashTime => (_took.Before < _took.Last ? _took.Before : _took.Last) ?? TimeSpan.Zero;
 
@@ -122,8 +127,10 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
     }
 
     /// <summary>
-    /// Compares revisions without making the peer scan its database. It requests the hash of the second-to-last compaction, which
-    /// a peer either answers from memory or refuses (spec 03 §4.5). The answer also contains the peer's current revision.
+    /// Compares revisions without making the peer scan its database. It requests the hash of the second-to-last compaction, whose
+    /// revision is the <c>CompactRevision</c> of the newest stored hash. A peer either answers that from memory or refuses
+    /// (spec 03 §4.5). The answer also contains the peer's current revision. Returns null if there is no such compaction or no
+    /// usable answer.
     /// </summary>
     private async Task<KeyComparisonResult?> CompareRevisionFreelyAsync(PeerAnswer peer)
     {

@@ -3,14 +3,14 @@ using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 
-/// <summary>The result of one comparison with one peer.</summary>
+/// <summary>The result of comparing this member's revision and key history with those of one peer.</summary>
 /// <param name="Answer">The answer from which the peer's current revision is known.</param>
 /// <param name="Lead">
 /// By how many revisions the peer is at least ahead of this member at the same point of the log; negative if it is behind.
 /// </param>
 /// <param name="IsQuiet">
-/// Whether this member applied no write during the comparison. If so, <paramref name="Lead"/> is the exact difference, and not
-/// only a bound.
+/// Whether this member's revision stayed the same during the comparison. If so, <paramref name="Lead"/> is the exact difference
+/// and not only a bound, except that it is 0 for a lagging peer that could not be made to catch up first.
 /// </param>
 internal sealed record KeyComparisonResult(PeerAnswer Peer, KeyHash Answer, long Lead, bool IsQuiet)
 {

@@ -6,8 +6,8 @@ namespace Quorate.Replication.Upkeep.Leadership;
 
 /// <summary>
 /// Finds the voters to which this leader should hand over: those that have a higher --leader-priority, and have been healthy and
-/// up to date for a minute. That period doubles with each handover that follows the previous one within an hour, so a member that
-/// keeps losing the leadership does not keep getting it back.
+/// up to date for a minute. For an hour after such a handover, that period is twice as long, and each further handover in that
+/// time doubles it again, up to 32 minutes. So a member that keeps losing the leadership does not keep getting it back.
 /// </summary>
 internal sealed class LeaderPreference(MemberContext local)
 {
@@ -60,7 +60,7 @@ internal sealed class LeaderPreference(MemberContext local)
 
     /// <summary>
     /// Ranks a voter as a successor, whatever the reason for the handover. A higher --leader-priority comes first, and then a
-    /// shorter election timeout.
+    /// shorter election timeout. A voter that has not reported them counts as having priority 0 and this member's timeout.
     /// </summary>
     private (long, long) RankOf(ulong voter) => local.PeerReports.ReportOf(voter) is { ElectionTimeoutMs: > 0 } report
         ? (report.LeaderPriority, -report.ElectionTimeoutMs) : (0, -(long)local.Options.ElectionTimeout.TotalMilliseconds);

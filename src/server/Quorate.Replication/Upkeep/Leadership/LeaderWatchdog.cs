@@ -12,7 +12,9 @@ namespace Quorate.Replication.Upkeep.Leadership;
 /// </summary>
 internal sealed class LeaderWatchdog(MemberContext local)
 {
-    /// <summary>An applier that finishes nothing for this many election timeouts counts as stuck.</summary>
+    /// <summary>
+    /// An applier that has entries to apply, and finishes none for this many election timeouts, counts as stuck.
+    /// </summary>
     private const int StuckElections = 3;
 
     private readonly TimeProvider _time = local.Options.Time;

@@ -36,7 +36,8 @@ internal sealed class LeaderlessAdvice(MemberContext local)
     /// <summary>
     /// Whether the member has lacked a leader for long enough to log advice. An ordinary election takes up to two election
     /// timeouts, and needs no explanation. A member with --join waits longer, so that it can first find out whether its cluster
-    /// still runs on other hosts. If it does, following the advice to recover would create a second cluster.
+    /// still runs on other hosts. If it does, following the advice to recover would create a second cluster. Once advice has been
+    /// logged, every member waits that longer time, ten seconds, before it repeats it.
     /// </summary>
     public bool IsDue()
     {
@@ -59,8 +60,8 @@ internal sealed class LeaderlessAdvice(MemberContext local)
         if (missing.FirstOrDefault(each => each.Cluster?.ClusterId == local.ClusterId)?.Member is { } refuser)
         {
             // The wording matters. Some start scripts search the log for one of several texts of etcd (spec 06 §13), and this
-            // line begins with one of them. The other texts would make those scripts delete the data directory, which may hold
-            // the only copy of this lineage.
+            // line begins with one of them. etcd's other texts would make those scripts delete the data directory, which may hold
+            // the only copy of this member's data.
             _log.Warn("established TCP streaming connection with remote peer, but it refuses this member's history",
                 _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
         }

@@ -35,21 +35,24 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly Lock _gate = new();
 
-    /// <summary>The peers that are being asked, with their messages.</summary>
+    /// <summary>
+    /// The peers that are being asked whether they have seen this member run, by id, each with its messages that are held back
+    /// until it answers.
+    /// </summary>
     private readonly Dictionary<ulong, List<Message>> _held = [];
 
     /// <summary>
-    /// When each peer last said that it has never seen this member run. The answer counts only for an election timeout, because
-    /// the peer may be catching up and learn of an earlier run later.
+    /// The timestamp at which each peer last said, or showed by a message, that it has never seen this member run. The answer
+    /// counts only for an election timeout, because the peer may be catching up and learn of an earlier run later.
     /// </summary>
     private readonly Dictionary<ulong, long> _cleared = [];
 
     private long _lastLogged = local.Options.Time.GetTimestamp();
 
     /// <summary>
-    /// Whether this member has never followed a leader or been one. The initial entries of a cluster have term 1, and those of
-    /// elected leaders have higher terms, so the terms in its log show that. A newcomer does not publish its name. So if a peer
-    /// has seen this id published, an earlier process has used the id.
+    /// Whether this member had no entry of an elected leader in its log at its start, and has applied none since. The initial
+    /// entries of a cluster have term 1, and those of elected leaders have higher terms. A newcomer does not publish its name. So
+    /// if a peer has seen this id published, an earlier process has used the id.
     /// </summary>
     public bool IsNewcomer => _startedWithoutLeader && local.State.AppliedTerm <= 1;
 
@@ -62,8 +65,9 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
         && (local.IsReady || _startedWithoutLeader) && local.Lineage is { Origin: LineageOrigin.Founded };
 
     /// <summary>
-    /// Holds back a message until its sender has confirmed that it has never seen this member run. Returns false if the message
-    /// may be given to the core at once. A held message is queued after the confirmation, and dropped if there is none.
+    /// Holds back a message until its sender has confirmed that it has never seen this member run. Only a member that may have
+    /// lost its data does so. Returns false if the message may be given to Raft at once. A held message is queued after the
+    /// confirmation, and dropped if there is none.
     /// </summary>
     public bool TryHold(Message message)
     {
@@ -94,7 +98,7 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
 
     /// <summary>
     /// Stops this member if it has bootstrapped an empty cluster while a peer with restored data was unreachable. It does so only
-    /// as long as no key has been written, so stopping loses nothing.
+    /// as long as no key has been written (the revision is still 1), so stopping loses nothing.
     /// </summary>
     public void YieldToRestore(PeerAnswer[] answers)
     {
@@ -107,9 +111,10 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
     }
 
     /// <summary>
-    /// Whether a message shows that its sender has no entry from an elected leader either. Such a peer cannot have seen this
-    /// member run, so it need not be asked. This lets two members found a cluster even if only one of them can open a connection
-    /// to the other.
+    /// Whether a message shows that its sender has no entry from an elected leader either. A candidate shows that by a last log
+    /// term of at most 1, and a voter by granting this member its vote, which requires a log that is no newer. Such a peer cannot
+    /// have seen this member run, so it need not be asked. This lets two members found a cluster even if only one of them can
+    /// open a connection to the other.
     /// </summary>
     private static bool IsFromNewcomer(Message message) => message.Type switch
     {
@@ -227,8 +232,8 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
                 new BootstrapException(StartErrors.SecondCluster) { Advice = advice, IsSecondCluster = true });
         }
 
-        // The peer calls many times a second. Pausing here keeps this request in flight, so that each of those calls does not
-        // cause a new one.
+        // The peer calls this member many times a second. During this pause it still counts as being asked, so its calls cause no
+        // further requests to it.
         await _time.PauseAsync(local.Options.ElectionTimeout, local.Ending).ConfigureAwait(false);
     }
 

@@ -28,7 +28,10 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
     private readonly SlowLinkCheck _links = new(local);
     private readonly LeaderlessAdvice _advice = new(local);
 
-    /// <summary>The peers whose last calls have failed, and how often since they last connected or disconnected.</summary>
+    /// <summary>
+    /// The peers that did not answer the last poll as members of this cluster, by id. Each has the number of polls that have
+    /// failed in a row since it last connected or disconnected.
+    /// </summary>
     private Dictionary<ulong, Silence> _silent = [];
 
     public PatchReleaseCheck Patches { get; } = new(local);
@@ -78,9 +81,10 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
             return;
         }
 
-        // Take the most complete lineage that any member has, or the inherited one if none has any. Adopt it only if all members
-        // have answered and agree, because a member that is down or runs etcd may have another lineage in its directory.
-        // Otherwise adopt the leader's.
+        // Take the most complete lineage that any member has, or the one that derives from the cluster id if none has any. Adopt
+        // it only if all members have answered, run Quorate (only then is StatusOfAsker set) and agree, because a member that is
+        // down or runs etcd may have another lineage in its directory. If they do not, adopt the leader's lineage, if it has
+        // reported one.
         Lineage common = answers.Select(each => each.Cluster?.Lineage).Append(local.Lineage).OfType<Lineage>()
             .MaxBy(each => each.IsComplete) ?? Lineage.Inherited(local.ClusterId);
         bool allAgree = view.Members.Count - 1

@@ -32,13 +32,16 @@ internal sealed class RemovalCheck(MemberContext local)
     private readonly MemberLog _log = local.Log;
     private int _isChecking;
 
-    /// <summary>The members after the removal, as the others report them. This member's own log may end earlier.</summary>
+    /// <summary>
+    /// The members after the removal, as the others report them. It is empty while no peer reports the removal. This member's own
+    /// log may end too early to show them.
+    /// </summary>
     private IReadOnlyList<ClusterMember> _newest = [];
 
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
-    /// <summary>Whether a forced recovery has removed this member. Nobody needs its vote then.</summary>
+    /// <summary>Whether a forced recovery has removed this member. The recovered cluster does not need its vote then.</summary>
     public bool IsReplaced { get; private set; }
 
     /// <summary>
@@ -49,7 +52,7 @@ internal sealed class RemovalCheck(MemberContext local)
 
     /// <summary>
     /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
-    /// one, many times a second, so reports during a check and shortly after it are ignored.
+    /// such a report, many times a second, so reports during a check and shortly after it are ignored.
     /// </summary>
     public async Task EndIfConfirmedAsync()
     {
@@ -91,8 +94,10 @@ internal sealed class RemovalCheck(MemberContext local)
         local.Supervisor.Require("removal", EndAsync(linger, remaining));
 
     /// <summary>Ends the removed member when the remaining members no longer need it.</summary>
-    /// <param name="linger">How long it answers its peers in any case.</param>
-    /// <param name="remaining">The members of the cluster, if they are known better than from the local log.</param>
+    /// <param name="linger">The least time for which the member keeps answering its peers.</param>
+    /// <param name="remaining">
+    /// The members of the cluster, as a peer has reported them; null to take them from this member's own state.
+    /// </param>
     private async Task EndAsync(TimeSpan linger, IReadOnlyList<ClusterMember>? remaining = null)
     {
         if (!local.Lifetime.TrySetRemoved())
@@ -147,8 +152,8 @@ internal sealed class RemovalCheck(MemberContext local)
     {
         if (IsReplaced)
         {
-            // Only a peer that was recovered by force claims that this member was removed. The operator may have abandoned that
-            // recovery, so the data must be kept.
+            // The claim that this member was removed comes from a peer that was recovered by force. The operator may have
+            // abandoned that recovery, so the data must be kept.
             return "a peer was recovered by force without this member: keep the data-dir of this member "
                 + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again";
         }
@@ -166,13 +171,14 @@ internal sealed class RemovalCheck(MemberContext local)
         IsReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
 
         // A Quorate peer must say that it has removed this member. A member of etcd does not tell a removed id from an unknown
-        // one, so there it is enough that its list lacks this member.
+        // one (its StatusOfAsker is null), so it is enough that its list of members lacks this member.
         return IsReplaced
             || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker is null or MembershipStatus.Removed);
     }
 
     /// <summary>
-    /// Completes when a majority of the remaining voters knows of the removal. Returns false if that takes too long.
+    /// Completes when a majority of the remaining voters knows of the removal, or a forced recovery has replaced this member.
+    /// Returns false if neither happens within an hour.
     /// </summary>
     /// <param name="lingering">
     /// The minimum wait after the removal. Until it completes, the other members may simply not have applied the removal yet, so
@@ -196,7 +202,8 @@ internal sealed class RemovalCheck(MemberContext local)
                 return true;
             }
 
-            // The members may have changed in other ways that this member has not received.
+            // Ask the members of the newest reported list next, because the cluster may have made further changes that this
+            // member has not received.
             remaining = newest?.Members ?? remaining;
 
             if (_time.GetElapsedTime(start) >= s_limit)

@@ -23,7 +23,10 @@ internal sealed class SlowLinkCheck(MemberContext local)
 
     private long[] _delays = [];
 
-    /// <summary>The last round trips to each peer since its last fast one, in milliseconds.</summary>
+    /// <summary>
+    /// For each peer, the durations in milliseconds of up to four of the latest slow round trips. A fast or failed one clears
+    /// them.
+    /// </summary>
     private Dictionary<ulong, long[]> _slow = [];
 
     public bool HasSuspect => _slow.Values.Any(trips => trips.Length > 0);
@@ -51,7 +54,8 @@ internal sealed class SlowLinkCheck(MemberContext local)
             return [];
         }
 
-        // If either end is short of CPU, the round trip proves nothing.
+        // If the scheduling delay of either member can explain the slow round trip, it proves nothing about the link, and is not
+        // recorded.
         long delay = Math.Max(local.State.SchedulingDelayMs, answer.Cluster!.Report?.SchedulingDelayMs ?? 0);
         long[] before = _slow.GetValueOrDefault(answer.Member.Id, []);
         return trip / WakeUps <= delay ? before : [.. before.TakeLast(Samples - 1), trip];

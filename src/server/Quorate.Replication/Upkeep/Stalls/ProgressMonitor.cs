@@ -34,16 +34,22 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     private long _lastForwarding;
 
     /// <summary>
-    /// A sampled revision that has not been dispatched to the watchers yet. Once it has been, the current revision becomes the
-    /// next sample.
+    /// The revision whose dispatch to the watchers is being timed. At the first tick after it has been dispatched, the store's
+    /// current revision takes its place.
     /// </summary>
     private long _sampled;
 
-    /// <summary>How long <see cref="_sampled"/> has waited. It also finds a hub that advances, but too slowly.</summary>
+    /// <summary>
+    /// Measures how long the revision <see cref="_sampled"/> has waited for its dispatch to the watchers. The timer's position
+    /// stays just below that revision until then, so it also detects a dispatch that advances, but too slowly.
+    /// </summary>
     private StallTimer DispatchDelay =>
         field ??= new(local, () => Math.Max(_sampled - 1, applier.ReplicatedState.Watches.Dispatched));
 
-    /// <summary>Whether entries have been pending for so long that their callers have given up.</summary>
+    /// <summary>
+    /// Whether entries have waited for a whole request timeout without the commit index advancing, so that their callers have
+    /// given up.
+    /// </summary>
     public bool CommitsTimeOut => _commit.Beyond(local.Options.RequestTimeout) is not null;
 
     /// <summary>
@@ -52,7 +58,10 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     /// </summary>
     private TimeSpan ForwardingLimit => 2 * _limit;
 
-    /// <summary>What makes no progress now, causes before their effects. Any thread may read it.</summary>
+    /// <summary>
+    /// The parts of the member that make no progress now. Possible causes, such as the disk, are listed before their effects. Any
+    /// thread may read it.
+    /// </summary>
     public IReadOnlyList<Stall> Stalls
     {
         get
@@ -92,8 +101,8 @@ internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applie
     /// <summary>Advances the timers of all stages that have work waiting. Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
-        // While there is no leader, these timers neither advance nor restart: an election is not a stall, but it is not progress
-        // either.
+        // While there is no leader, the timers for commits and for forwarded proposals neither advance nor restart: an election
+        // is not a stall, but it is not progress either.
         if (node.Leader != 0)
         {
             _commit.Tick(AwaitsCommit(node));

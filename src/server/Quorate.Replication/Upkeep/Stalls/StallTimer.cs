@@ -28,7 +28,10 @@ internal sealed class StallTimer(MemberContext local, Func<long> position)
         }
     }
 
-    /// <summary>Returns the time since the last progress if the ticks have reached a limit; otherwise null.</summary>
+    /// <summary>
+    /// Returns how long the part has had work without progress, if the ticks counted in that time, at one heartbeat interval
+    /// each, add up to <paramref name="limit"/> or more. Returns null if they do not, or if the part has just made progress.
+    /// </summary>
     public TimeSpan? Beyond(TimeSpan limit)
     {
         lock (_gate)

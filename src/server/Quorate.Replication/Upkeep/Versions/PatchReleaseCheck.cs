@@ -6,8 +6,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Upkeep.Versions;
 
 /// <summary>
-/// Warns of members with an old patch release of etcd, which applies some log entries differently: when such a member joins, and
-/// then once a day.
+/// Warns of members with an old patch release of etcd, which applies some log entries differently. It logs a warning when it
+/// first finds such a member, and then once a day.
 /// </summary>
 internal sealed class PatchReleaseCheck(MemberContext local)
 {

@@ -13,7 +13,7 @@ internal sealed class PeerVersions(MemberContext local)
 
     /// <summary>
     /// Whether member attributes and the cluster version must be proposed as v2 requests. If that depends on a member that does
-    /// not answer, waits for it for two election timeouts.
+    /// not answer, waits for it for two election timeouts, and then returns false.
     /// </summary>
     public async Task<bool> NeedsV2RequestsAsync()
     {

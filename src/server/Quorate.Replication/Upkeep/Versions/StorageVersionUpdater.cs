@@ -11,14 +11,17 @@ namespace Quorate.Replication.Upkeep.Versions;
 /// <summary>Adjusts the version of the local database to the cluster version (spec 04 §10.3).</summary>
 internal sealed class StorageVersionUpdater(MemberContext local, Applier applier)
 {
-    /// <summary>Up to this version, the database does not contain a storage version.</summary>
+    /// <summary>Up to and including this version of etcd, the database does not contain a storage version.</summary>
     private static readonly Version s_unversionedStorage = new(3, 5);
 
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLog _log = local.Log;
     private readonly Backend _backend = applier.ReplicatedState.Backend;
 
-    /// <summary>Queues the update for the applier, which is the only writer of the database.</summary>
+    /// <summary>
+    /// Makes the stored version equal to the cluster version, if this member emulates etcd 3.6 or later. The change is queued for
+    /// the applier, because only the applier may change the contents of the database.
+    /// </summary>
     public void Update()
     {
         if (_options.CompatVersion < new Version(3, 6) || local.Cluster.Version is not { } version || version < new Version(3, 5))
