@@ -5,7 +5,9 @@ using Quorate.Protocol.Observing;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Gives the pages what "etcdctl top" and "etcdctl calls" print. Keys and names are escaped as for a terminal.</summary>
+/// <summary>
+/// Gives the console's web pages what "etcdctl top" and "etcdctl calls" print. Keys and names are escaped as for a terminal.
+/// </summary>
 internal static class CallReportRoutes
 {
     private const int MaxRows = 100;

@@ -1,8 +1,8 @@
 namespace Quorate.WebConsole;
 
 /// <summary>
-/// The kinds of users of a member's console. Each kind has its own queue of requests, so that neither users without a login nor
-/// ordinary users can keep root waiting.
+/// The kinds of users of a member's console. Each kind has its own queue for large requests (<c>RouteQueue</c>), so that neither
+/// strangers, who are not logged in, nor ordinary users can keep root waiting.
 /// </summary>
 internal enum CallerGroup
 {

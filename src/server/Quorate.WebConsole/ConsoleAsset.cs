@@ -5,8 +5,8 @@ using System.Security.Cryptography;
 namespace Quorate.WebConsole;
 
 /// <summary>A file of the console, which is part of the executable.</summary>
-/// <param name="Plain">The bytes as they are.</param>
-/// <param name="Tag">Changes with the content (RFC 9110 §8.8.3).</param>
+/// <param name="Plain">The uncompressed content.</param>
+/// <param name="Tag">The ETag, a hash of the content (RFC 9110 §8.8.3).</param>
 internal sealed record ConsoleAsset(byte[] Plain, string Tag, string ContentType)
 {
     private const string Root = "console/";
@@ -14,7 +14,10 @@ internal sealed record ConsoleAsset(byte[] Plain, string Tag, string ContentType
     /// <summary>The bytes, compressed by gzip.</summary>
     public byte[] Packed => field ??= Pack(Plain);
 
-    /// <summary>Only the console's own files run, and they connect to their origin alone (CSP level 3).</summary>
+    /// <summary>
+    /// Returns the security headers for a file of the console. Their content security policy (CSP level 3) lets only the
+    /// console's own files run, and lets them connect only to their own origin and to <paramref name="origins"/>.
+    /// </summary>
     /// <param name="host">The Host header of the request. Some browsers do not count WebSockets as 'self'.</param>
     /// <param name="origins">Other origins to which this file may connect.</param>
     public static (string Name, string Value)[] SecurityHeaders(string host, bool isHttps, params string[] origins)

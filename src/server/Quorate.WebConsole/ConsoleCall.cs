@@ -7,7 +7,7 @@ namespace Quorate.WebConsole;
 /// <summary>A page's request to one of the <see cref="ConsoleRoutes"/>.</summary>
 /// <param name="Body">A JSON object.</param>
 /// <param name="Report">Sends progress to the page. It does not block; a page that is far behind misses reports.</param>
-/// <param name="Cancellation">Ends when the page has gone.</param>
+/// <param name="Cancellation">Cancelled when the page has gone, or when a queued request exceeds its time limit.</param>
 internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Action<JsonObject> Report,
     CancellationToken Cancellation)
 {

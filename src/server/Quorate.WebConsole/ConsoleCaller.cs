@@ -2,7 +2,7 @@ using Quorate.Client;
 
 namespace Quorate.WebConsole;
 
-/// <summary>The user of the pages, as a host of the console knows them.</summary>
+/// <summary>The user of the console's web pages, as known to the program that serves them: a member or etcdctl.</summary>
 /// <param name="Client">Has the rights of that user, and no others.</param>
 /// <param name="IsRootAsync">Whether the user may administer the cluster. The members still check each call.</param>
 internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Task<bool>> IsRootAsync)
@@ -15,6 +15,9 @@ internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Ta
     /// <summary>The flags with which etcdctl finds its credentials; null on a member, where the page logs in.</summary>
     public IReadOnlyList<string>? Flags { get; init; }
 
-    /// <summary>The largest request that the cluster accepts. Only a member knows it.</summary>
+    /// <summary>
+    /// The size in bytes of the largest request that the cluster accepts. A member sets its own limit. etcdctl does not know the
+    /// limit, and keeps this default.
+    /// </summary>
     public int MaxMessageBytes { get; init; } = 12 * 1024 * 1024;
 }

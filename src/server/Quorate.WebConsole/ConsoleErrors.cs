@@ -14,8 +14,8 @@ internal static class ConsoleErrors
     public static EtcdException ReadOnly() => new(StatusCode.PermissionDenied, "this console is read-only");
 
     /// <summary>
-    /// Whether an error is caused by the cluster or the request, and so is shown on the page. Any other error is a bug in the
-    /// host.
+    /// Whether an error is caused by the cluster or the request, and so is shown on the page. Any other error is left to the
+    /// program that serves the console.
     /// </summary>
     public static bool IsForPage(Exception error) =>
         error is EtcdException or RpcException or ArgumentException or FormatException or JsonException;

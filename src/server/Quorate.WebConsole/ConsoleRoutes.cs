@@ -6,8 +6,8 @@ using System.Threading.Channels;
 namespace Quorate.WebConsole;
 
 /// <summary>
-/// What the pages need beyond etcd's API. A member and etcdctl serve these routes alike. A request is a JSON object, and its
-/// response has a line for each report of progress, and a last one with the result or the error.
+/// What the console's web pages need beyond etcd's API. A member and etcdctl serve these routes alike. A request is a JSON
+/// object, and its response has a line for each report of progress, and a last one with the result or the error.
 /// </summary>
 internal static class ConsoleRoutes
 {
@@ -18,8 +18,8 @@ internal static class ConsoleRoutes
     private const int MaxReports = 2;
 
     /// <summary>
-    /// An empty line is sent at this interval. It keeps proxies from closing an idle connection, and its failure is the only sign
-    /// that the page was closed.
+    /// While a route runs, an empty line is sent at this interval. It keeps proxies from closing an idle connection, and a
+    /// failure to send it reveals that the page was closed.
     /// </summary>
     private static readonly TimeSpan s_heartbeat = TimeSpan.FromMilliseconds(250);
 
@@ -55,8 +55,8 @@ internal static class ConsoleRoutes
 
             if (route.Queue == s_undo && caller.Group == CallerGroup.Strangers)
             {
-                // If authentication is on, this call fails for a user who is not logged in. So that user is refused before the
-                // large request is read into memory.
+                // A stranger is a user who is not logged in. If authentication is on, this call fails for such a user, who is
+                // thus refused before the large request of an undo is read into memory.
                 await caller.Client.ListMembersAsync(cancellation);
             }
 

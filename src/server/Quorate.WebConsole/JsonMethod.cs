@@ -7,7 +7,10 @@ using Quorate.Protocol.Json;
 
 namespace Quorate.WebConsole;
 
-/// <summary>A gRPC method that the pages call by its path in the JSON gateway. Its messages stay in protobuf's format.</summary>
+/// <summary>
+/// A gRPC method that the pages call by its path in the JSON gateway. Its messages are converted directly between JSON and
+/// protobuf's wire format, without message objects.
+/// </summary>
 internal sealed class JsonMethod(MethodDescriptor descriptor)
 {
     private static readonly Marshaller<byte[]> s_bytes = new(bytes => bytes, bytes => bytes);
@@ -24,7 +27,7 @@ internal sealed class JsonMethod(MethodDescriptor descriptor)
         _ => MethodType.Unary,
     }, descriptor.Service.FullName, descriptor.Name, s_bytes, s_bytes);
 
-    /// <summary>Whether it is known to change nothing, whatever its request.</summary>
+    /// <summary>Whether the method is known to change nothing, whatever its request.</summary>
     public bool IsRead => RpcMethod.All[Grpc.FullName].Effect is RpcEffect.Read or RpcEffect.Copy;
 
     /// <exception cref="EtcdException">There is no such method, or it may write although the console is read-only.</exception>

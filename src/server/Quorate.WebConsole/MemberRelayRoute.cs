@@ -16,7 +16,10 @@ namespace Quorate.WebConsole;
 internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte[] request, MemberListResponse cluster,
     Member target)
 {
-    /// <summary>The search gives up on a URL after this many connections to it have led to the same wrong member.</summary>
+    /// <summary>
+    /// The number of connections that are opened to one URL in search of the target member. If they lead to several different
+    /// wrong members, the URL has a load balancer, and this number is multiplied by the number of members.
+    /// </summary>
     private const int MaxRepeats = 8;
 
     /// <summary>
@@ -55,8 +58,9 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
             }
             catch (RpcException error) when (ClusterConnection.IsStale(error.Status.Detail))
             {
-                // A member that has started from a snapshot does not know tokens that were issued before. The token still works
-                // at the host, so report an error that does not make the page ask for a login.
+                // A member that has started from a snapshot does not know tokens that were issued before. Retry once if the
+                // client can get a new token. If not, report an error that does not make the page ask for a login, because the
+                // token still works where the console is served.
                 if (!isFirst || !client.ForgetToken(token))
                 {
                     throw new EtcdException(StatusCode.FailedPrecondition,
@@ -84,7 +88,10 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
             $"{target.Name} cannot be reached from here: {string.Join("; ", _reasons.Distinct())}. {remedy}");
     }
 
-    /// <summary>Returns null if the request was not sent.</summary>
+    /// <summary>
+    /// Sends the request to the target member through one URL, and returns the response. Returns null, without having sent it, if
+    /// no connection to that URL reliably leads to the target.
+    /// </summary>
     private async Task<JsonObject?> TryAtAsync(string url, EtcdClientOptions options)
     {
         HashSet<ulong> others = [];
@@ -118,7 +125,8 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
             return await SendAsync(line);
         }
 
-        // Leave out the placeholder address by which a member calls itself, because it would mean nothing to the user.
+        // If a member serves the console (Flags is null), a URL that is not the target's own is the placeholder address by which
+        // that member calls itself. Leave it out, because it would mean nothing to the user.
         if (call.Caller.Flags is not null || target.ClientURLs.Contains(url))
         {
             _reasons.Add($"{url} {reason}");
@@ -132,7 +140,7 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
         byte[] bytes = await line.Calls.AsyncUnaryCall(method.Grpc, null, line.Options, request);
         JsonObject response = JsonNode.Parse(method.ToJson(bytes).Span)!.AsObject();
 
-        // Some responses have no header, such as that of a defragmentation.
+        // Some responses have no header, such as that of a defragmentation. Then ask again who answers on this connection.
         string responder = (string?)response["header"]?["member_id"] ?? $"{await IdentifyAsync(line)}";
         return responder == $"{target.ID}" ? response : throw new EtcdException(StatusCode.FailedPrecondition,
             $"a proxy may have passed the call for {target.Name} to another member");
@@ -160,6 +168,6 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
         return status.Header?.ClusterId == cluster.Header.ClusterId ? status.Header.MemberId : 0;
     }
 
-    /// <summary>One connection, and the caller's token.</summary>
+    /// <summary>One open connection, and the call options that carry the caller's token.</summary>
     private sealed record Line(CallInvoker Calls, CallOptions Options);
 }

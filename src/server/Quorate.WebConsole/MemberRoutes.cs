@@ -7,7 +7,7 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Gives the pages what "etcdctl member status", "member add" and "member replace" do.</summary>
+/// <summary>Gives the console's pages what "etcdctl member status", "member add" and "member replace" do.</summary>
 internal static class MemberRoutes
 {
     public static async Task<JsonObject> ListAsync(ConsoleCall call)

@@ -2,5 +2,8 @@ using Grpc.Core;
 
 namespace Quorate.WebConsole;
 
-/// <summary>A request was not relayed to its member, so the page may send it there itself.</summary>
+/// <summary>
+/// A request for a chosen member was never sent, because no connection to that member was found. So the console's page may safely
+/// send it there itself.
+/// </summary>
 internal sealed class NotRelayedException(string message) : EtcdException(StatusCode.Unavailable, message);

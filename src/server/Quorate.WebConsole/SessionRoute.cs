@@ -30,8 +30,9 @@ internal static class SessionRoute
     }
 
     /// <summary>
-    /// Whether the endpoint that the client would call next reports that it has no leader. If it does, the other endpoints are
-    /// checked first, so that the client can switch to one that has a leader.
+    /// Whether the endpoint that the client would call next reports that it has no leader. After such a report, the other
+    /// endpoints are checked, so that the client can switch to one that has a leader, and the endpoint that it chooses then
+    /// decides. If the check fails with a gRPC error, the result is false.
     /// </summary>
     public static async Task<bool> LacksLeaderAsync(EtcdClient client, CancellationToken cancellation)
     {

@@ -41,8 +41,13 @@ internal static class UndoJson
         },
     };
 
-    /// <summary>Reads the field "steps", in which the present values may be empty.</summary>
-    /// <exception cref="FormatException">They are not steps that write.</exception>
+    /// <summary>
+    /// Reads the field "steps" of a request. The page leaves the value in each step's "now" (the key's current state) empty,
+    /// because only its revision is compared before the write.
+    /// </summary>
+    /// <exception cref="FormatException">
+    /// The field is missing, has too many steps, or has one that is not a valid create, update or delete.
+    /// </exception>
     public static UndoStep[] ReadSteps(JsonElement body)
     {
         try

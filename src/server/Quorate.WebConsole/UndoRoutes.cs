@@ -6,15 +6,19 @@ using Quorate.Client;
 namespace Quorate.WebConsole;
 
 /// <summary>
-/// Gives the pages what "etcdutl undo" does. The page keeps the plan, and sends its steps back to have them written. So the host
-/// never holds a whole plan, exactly the confirmed steps are written, and a compaction after the plan does no harm.
+/// Gives the console's web pages what "etcdutl undo" does. The page keeps the plan, and sends its steps back to have them
+/// written. So the program that serves the console never holds a whole plan, exactly the confirmed steps are written, and a
+/// compaction after the plan does no harm.
 /// </summary>
 internal static class UndoRoutes
 {
     private const int StepsPerLine = 128;
     private const int BytesPerLine = 32 * 1024;
 
-    /// <summary>Sends the steps as progress, and returns the reasons why the page must not write them.</summary>
+    /// <summary>
+    /// Plans an undo, and sends its steps to the page as progress. The result lists the obstacles, if any, that forbid the page
+    /// to have the steps written.
+    /// </summary>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
         var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
@@ -42,7 +46,10 @@ internal static class UndoRoutes
         }
     }
 
-    /// <summary>Writes some steps of a plan. Their outcomes are sent as progress, so that an error does not hide them.</summary>
+    /// <summary>
+    /// Writes the steps of an undo that the request contains. Their outcomes are sent as progress, so that the page learns what
+    /// was written even if an error follows.
+    /// </summary>
     public static async Task<JsonObject> WriteAsync(ConsoleCall call)
     {
         UndoStep[] steps = UndoJson.ReadSteps(call.Body);

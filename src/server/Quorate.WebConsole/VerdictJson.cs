@@ -3,7 +3,10 @@ using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Converts a verdict to JSON. Ids are decimal texts, as in the JSON gateway.</summary>
+/// <summary>
+/// Converts a verdict, the assessment of a cluster's health that "etcdctl member status" prints, to JSON. Ids are decimal texts,
+/// as in the JSON gateway.
+/// </summary>
 internal static class VerdictJson
 {
     /// <summary>

@@ -29,7 +29,10 @@ internal sealed class LoadMeter(TimeProvider time)
     private readonly ConcurrentDictionary<WatchStream, Func<Caller>> _streams = new();
     private Trees _current = new();
 
-    /// <summary>The number of the current slice, and that of the oldest slice that has not been discarded.</summary>
+    /// <summary>
+    /// The number of the current slice, and that of the oldest slice that has not been discarded. Slice 0 began when the meter
+    /// was created.
+    /// </summary>
     private (long Current, long First) _numbers;
     private int _rows;
 
@@ -87,8 +90,8 @@ internal sealed class LoadMeter(TimeProvider time)
     public void Forget(WatchStream stream) => _streams.TryRemove(stream, out _);
 
     /// <summary>
-    /// Returns the load of all five-second slices that overlap the last <paramref name="window"/>, together with the watchers
-    /// that are open now.
+    /// Returns the load of the five-second slices that overlap the last <paramref name="window"/> and are still kept, together
+    /// with the watchers that are open now.
     /// </summary>
     public LoadReport Report(TimeSpan window)
     {
@@ -148,8 +151,8 @@ internal sealed class LoadMeter(TimeProvider time)
         private readonly byte[] _space = new byte[LoadTreePaths.MaxCallerPath];
 
         /// <summary>
-        /// The caller and method whose path is currently at the start of <c>_space</c>, and its length. It can usually be reused,
-        /// because the calls of one connection tend to finish one after another.
+        /// The caller and method whose path is currently at the start of <c>_space</c>, and the length of that path in bytes. The
+        /// path can usually be reused, because the calls of one connection tend to finish one after another.
         /// </summary>
         private (Caller? Caller, string? Method, int Length) _head;
 

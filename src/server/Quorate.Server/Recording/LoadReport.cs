@@ -13,8 +13,8 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
     private const int MaxKeys = 200;
 
     /// <summary>
-    /// Returns the busiest prefixes, each with the load that remains after that of the longer ones among them is subtracted. So
-    /// no call is counted twice.
+    /// Returns the busiest prefixes, each with its own load: the load of the listed prefixes below it is subtracted, so that no
+    /// call is counted twice. A prefix that has no calls of its own is left out.
     /// </summary>
     public IEnumerable<LoadRow> OwnLoadOfPrefixes()
     {
@@ -28,7 +28,9 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
         return own.Where(each => each.Value.Calls > 0).Select(each => new LoadRow(each.Key, each.Value));
     }
 
-    /// <param name="reader">The user who may see only its own load; null for all.</param>
+    /// <param name="reader">
+    /// If not null, the message has only the load that this user has caused, and no prefixes or keys.
+    /// </param>
     public CallLoadResponse ToMessage(string? reader)
     {
         LoadRow[] rows = Largest(reader is null ? callers : callers.Where(row => LoadTreePaths.Split(row.Path).User == reader));
@@ -72,7 +74,10 @@ internal sealed class LoadReport(TimeSpan duration, IEnumerable<LoadRow> callers
         return sums;
     }
 
-    /// <summary>Sums the rows of each path, and returns the largest. Each comes after its ancestors.</summary>
+    /// <summary>
+    /// Sums the rows of each path, and returns at most <c>MaxListed</c> sums, the largest share of the total load first. A path
+    /// comes after its ancestors, because their sums include its own, and shorter paths win a tie.
+    /// </summary>
     private static LoadRow[] Largest(IEnumerable<LoadRow> rows)
     {
         Dictionary<byte[], LoadSum> sums = Sum(rows);

@@ -5,7 +5,7 @@ namespace Quorate.Server.Recording;
 /// the tree is full, it forgets the paths that have had a negligible share of the load since they were added. So a sum is never
 /// too high, and is too low by at most that share of the total. It is not thread-safe.
 /// </summary>
-/// <param name="parentOf">Returns a shorter beginning of a path. The empty path is the root.</param>
+/// <param name="parentOf">Returns the parent of a path, which must be a shorter prefix of it. The empty path is the root.</param>
 internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> parentOf)
 {
     public const int MaxPaths = 4096;
@@ -88,8 +88,8 @@ internal sealed class LoadTree(Func<ReadOnlySpan<byte>, ReadOnlySpan<byte>> pare
     }
 
     /// <summary>
-    /// Removes the paths with a negligible share of the load, until at least a quarter of the tree is free. If one round is not
-    /// enough, which takes many deep and distinct paths, it doubles the share and repeats.
+    /// Removes the paths that have had a negligible share of the load since they were added, except the ancestors of paths that
+    /// stay. If more than three quarters of <c>MaxPaths</c> remain, it doubles the share that counts as negligible, and repeats.
     /// </summary>
     private void Prune()
     {

@@ -17,12 +17,13 @@ internal static class LoadTreePaths
     private const int MaxPart = 128;
     private const int MaxLevels = 6;
 
-    /// <summary>Ends each text of a caller path. It does not occur in UTF-8.</summary>
+    /// <summary>Follows the user, the host and the method in a caller path. UTF-8 text never contains this byte.</summary>
     private const byte End = 0xff;
 
     /// <summary>
-    /// Returns the beginning of a key up to and including its last slash, but at most this many levels: "/a/b/" for "/a/b/c/d"
-    /// and two levels. A leading slash does not count as a level.
+    /// Returns the beginning of a key up to and including its last slash, but at most <paramref name="levels"/> levels: "/a/b/"
+    /// for "/a/b/c/d" and two levels. A leading slash does not count as a level. Only the first 128 bytes of the key are
+    /// considered.
     /// </summary>
     public static ReadOnlySpan<byte> FolderOf(ReadOnlySpan<byte> key, int levels = MaxLevels)
     {
@@ -44,7 +45,10 @@ internal static class LoadTreePaths
     public static ReadOnlySpan<byte> ParentOfFolder(ReadOnlySpan<byte> folder) =>
         folder[..(folder[..^1].LastIndexOf((byte)'/') + 1)];
 
-    /// <summary>Writes a caller path without its folder, and returns the length.</summary>
+    /// <summary>
+    /// Writes the beginning of a caller path (user, host and method, each cut to 128 bytes), and returns its length in bytes. The
+    /// folder can then be appended.
+    /// </summary>
     public static int BeginCaller(Span<byte> space, Caller caller, string method)
     {
         int length = 0;
@@ -70,7 +74,9 @@ internal static class LoadTreePaths
         return path[..(host == path.Length ? user : host)];
     }
 
-    /// <summary>Returns the parts of a caller path; null for the levels that it does not have.</summary>
+    /// <summary>
+    /// Returns the parts of a caller path. A user, host or method that the path lacks is null, and a missing folder is empty.
+    /// </summary>
     public static (string? User, string? Host, string? Method, byte[] Folder) Split(ReadOnlySpan<byte> path)
     {
         return (Next(ref path), Next(ref path), Next(ref path), path.ToArray());

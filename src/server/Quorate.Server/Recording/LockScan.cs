@@ -11,7 +11,10 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Server.Recording;
 
-/// <summary>Finds the locks and elections among the keys that have leases. It runs in turns of the fair scheduler.</summary>
+/// <summary>
+/// Finds the locks and elections among the keys that have leases. Before each key it awaits a turn from the fair scheduler, so
+/// that a long scan does not hold up other callers.
+/// </summary>
 /// <param name="mayRead">
 /// Whether the caller may read a range. A lock is listed only if all its keys are readable, because a partial queue could show
 /// the wrong holder.
@@ -21,7 +24,7 @@ internal sealed class LockScan(IMember member, Func<ByteString, ByteString, bool
 {
     public const int MaxResponseBytes = 1_000_000;
 
-    /// <summary>The memory of the scan for each key that has a lease.</summary>
+    /// <summary>The bytes of memory to reserve before a scan, for each key that has a lease.</summary>
     public const int BytesPerKey = 32;
 
     private const int MaxContenders = 20;
@@ -64,7 +67,10 @@ internal sealed class LockScan(IMember member, Func<ByteString, ByteString, bool
         return response;
     }
 
-    /// <summary>Returns NAME/ for a key of the form NAME/LEASE; otherwise null. Go writes negative ids with a sign.</summary>
+    /// <summary>
+    /// Returns NAME/ if the key has the form NAME/ID, where ID is the key's own lease in hexadecimal, as the keys of locks and
+    /// elections do. Returns null for any other key. Go clients write a negative ID with a minus sign.
+    /// </summary>
     private static byte[]? PrefixOf(byte[] key, long lease)
     {
         int length = key.AsSpan().LastIndexOf((byte)'/') + 1;

@@ -49,7 +49,7 @@ internal sealed class RecentCalls(TimeProvider time)
         }
     }
 
-    /// <param name="reader">The user who may see only its own records; null for all.</param>
+    /// <param name="reader">If not null, only the records of this user's calls are listed.</param>
     public CallListResponse List(CallListRequest request, string? reader, ulong member)
     {
         var response = new CallListResponse { StartedUnixMs = _started.ToUnixTimeMilliseconds(), IsOwnOnly = reader is not null };
@@ -76,8 +76,8 @@ internal sealed class RecentCalls(TimeProvider time)
         response.Records.Add(found.TakeLast(limit).Select(each => WithWantedKeys(each.Call).ToMessage(member, each.Repeats)));
         return response;
 
-        // If more calls on a range match than the limit allows, merge repetitions first, so that one key's heartbeats do not hide
-        // the other keys.
+        // If more calls on a range match than the limit allows, merge repetitions of the same call first, so that frequent writes
+        // to one key do not hide the other keys. A signature of 0 means that this ring does not merge calls.
         IEnumerable<Entry> Newest(Entry[] entries)
         {
             Entry[] matches = Array.FindAll(entries, each => Matches(each.Call));
@@ -85,8 +85,8 @@ internal sealed class RecentCalls(TimeProvider time)
                 ? matches[CallRecordBuffer.Collapse(matches).Unused..] : matches).TakeLast(limit + 1);
         }
 
-        // Hide the keys of an ended lease from restricted readers, because a user can revoke a lease without the permission to
-        // read its keys.
+        // Hide the keys of an ended lease from a reader who may see only its own calls, because a user can revoke a lease without
+        // the permission to read its keys.
         RecordedAccess[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
 
         bool IsWanted(RecordedAccess access) => wanted.Key.IsEmpty

@@ -4,7 +4,7 @@ using Action = Quorate.Protocol.Observing.KeyAccess.Types.Action;
 namespace Quorate.Server.Recording;
 
 /// <summary>What one operation of a call did to a key or a range.</summary>
-/// <param name="End">As in a request: empty for a single key, and a zero byte for no end.</param>
+/// <param name="End">The exclusive end of the range, as in a request: empty for a single key, and a zero byte for no end.</param>
 internal readonly record struct RecordedAccess(Action Action, ByteString Key, ByteString End)
 {
     /// <summary>The length in bytes above which a key is truncated in the record of a call.</summary>
@@ -21,7 +21,10 @@ internal readonly record struct RecordedAccess(Action Action, ByteString Key, By
 
     public bool IsTruncated => Key.Length > MaxKey || End.Length > MaxKey;
 
-    /// <summary>The longest prefix that all keys of the range have in common.</summary>
+    /// <summary>
+    /// The prefix under which the load of this access is counted: a single key itself, the prefix of a range that covers exactly
+    /// one prefix, and for any other range the bytes with which both its key and its end begin.
+    /// </summary>
     public ReadOnlySpan<byte> Scope => ScopeOf(Key.Span, End.Span);
 
     /// <inheritdoc cref="Scope"/>
@@ -43,7 +46,10 @@ internal readonly record struct RecordedAccess(Action Action, ByteString Key, By
     /// </summary>
     public RecordedAccess Truncate() => IsTruncated ? this with { Key = Truncate(Key), End = Truncate(End) } : this;
 
-    /// <summary>Whether both have a key in common. Of two truncated accesses, it says whether they may have one.</summary>
+    /// <summary>
+    /// Whether this access and the other one have a key in common. If their keys were truncated, true means only that they may
+    /// have one.
+    /// </summary>
     public bool Overlaps(in RecordedAccess other) => other.EndsAfter(Key.Span) && EndsAfter(other.Key.Span);
 
     private static ByteString Truncate(ByteString key) =>

@@ -20,7 +20,7 @@ internal sealed class SeededHash : IEqualityComparer<byte[]>, IAlternateEquality
 
     public static ulong Of(string text, ulong before) => Of(MemoryMarshal.AsBytes(text.AsSpan()), before);
 
-    /// <param name="before">The fingerprint of what precedes the data.</param>
+    /// <param name="before">The hash of what precedes the data, so that several values can be hashed in a chain.</param>
     public static ulong Of(ReadOnlySpan<byte> data, ulong before = 0) => data.IsEmpty ? before : Absorb(data, before);
 
     public bool Equals(byte[]? x, byte[]? y) => x.AsSpan().SequenceEqual(y);

@@ -25,7 +25,8 @@ public static class BoltCheck
                 {
                     if (seen[(int)page])
                     {
-                        // Stop here: a page that refers to itself would make the check endless.
+                        // Stop at a page that is reached twice. It may be part of a cycle, which CheckTree would follow without
+                        // end.
                         throw transaction.Database.Damaged(page, $"page {page}: multiple references");
                     }
 

@@ -5,7 +5,7 @@ namespace Quorate.Storage.Bolt;
 /// <summary>Opening a database, and checking that its file is still intact.</summary>
 public sealed unsafe partial class BoltDatabase
 {
-    /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
+    /// <summary>Opens a database. Unless it is opened read-only, a missing file is created as an empty database.</summary>
     public static BoltDatabase Open(IFileSystem files, string path, BoltOptions? options = null)
     {
         options ??= new BoltOptions();
@@ -27,8 +27,8 @@ public sealed unsafe partial class BoltDatabase
                 database._search = new FreePageSearch(database, database._meta.HighWater);
                 if (database._meta.FreeCount == 0)
                 {
-                    // An earlier release did not record the number of free pages. Until the search has counted them, assume the
-                    // largest share that its shrinker leaves free.
+                    // A count of 0 means that an earlier release wrote the file without recording the number of free pages. Until
+                    // the search has counted them, assume the largest share that BoltShrinker leaves free.
                     database._meta = database._meta with { FreeCount = database._meta.HighWater / BoltShrinker.FreeShare };
                 }
 
@@ -71,7 +71,7 @@ public sealed unsafe partial class BoltDatabase
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            // The file was replaced, or the database is closed, so there is nothing to check.
+            // The length is not available, for example because the database was closed meanwhile. Skip the check.
             return;
         }
 
@@ -113,8 +113,8 @@ public sealed unsafe partial class BoltDatabase
 
         _free.AddUnmarked(used);
 
-        // The meta page of the next commit says that no list is stored. The pages of an old stored list count as free now,
-        // because the tree does not reach them.
+        // Quorate stores no list of free pages, and the next commit's meta page says so. If another program has stored one, the
+        // pages of that list count as free now, because the tree does not reach them.
         _meta = _meta with { FreeList = BoltMeta.NoFreeList, IsSealed = isSealed, FreeCount = _free.Count };
         _checksums.AreComplete = isSealed;
     }

@@ -31,9 +31,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly FreePages _free = new();
     private readonly PageChecksums _checksums = new();
 
-    /// <summary>
-    /// Mappings that the file has outgrown, oldest first, each with the first transaction that does not use it.
-    /// </summary>
+    /// <summary>Outgrown mappings of the file, oldest first, each with the first transaction that does not use it.</summary>
     private readonly Queue<(IFileMapping Mapping, ulong Until)> _oldMappings = [];
 
     private FreePageSearch? _search;
@@ -44,7 +42,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private bool _hasFailed;
     private bool _closesWhenUnused;
 
-    /// <summary>The name that the file has had since it was replaced; null if it has none, or was not replaced.</summary>
+    /// <summary>The path to which <c>ReplaceFile</c> has moved this file, as only Windows requires; otherwise null.</summary>
     private string? _replacedPath;
 
     private BoltDatabase(IFileSystem files, IFile file, BoltOptions options)
@@ -101,10 +99,10 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     private ulong _unfoundCount;
 
-    /// <summary>The high-water mark in the older meta page; null until the first commit.</summary>
+    /// <summary>The high-water mark in the older meta page; null until the first commit since the opening.</summary>
     private ulong? _previousHighWater;
 
-    /// <summary>Whether a truncation is under way. The rest of the surplus is then cut off too, however small it is.</summary>
+    /// <summary>Whether the last <c>Truncate</c> left some surplus. That rest is then cut off too, however small it is.</summary>
     private bool _isTruncating;
 
     /// <summary>The <see cref="BoltWriteTransaction.StoredIndexId"/> of the newest state.</summary>
@@ -116,10 +114,13 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     public bool IsSearching => Volatile.Read(ref _search) is not null;
 
-    /// <summary>The bytes at the end of the file that <see cref="Truncate"/> would cut off; 0 if they are not worth it.</summary>
+    /// <summary>The <c>UnusedEnd</c> that <see cref="Truncate"/> may cut off; 0 if mapped files cannot be shortened.</summary>
     internal long Surplus => _files.CanChangeMappedFiles ? UnusedEnd : 0;
 
-    /// <summary>The bytes at the end of the file that no state needs; 0 if they are too few to be cut off.</summary>
+    /// <summary>
+    /// The bytes at the end of the file that no state needs, less one growth step. It is 0 if they are too few to be cut off,
+    /// before the first commit since the opening, and after a failed commit.
+    /// </summary>
     private long UnusedEnd
     {
         get
@@ -144,7 +145,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     }
 
     /// <summary>
-    /// Whether the older meta page describes a much larger file, which prevents truncation until the next commit.
+    /// Whether the older meta page describes a much larger file. Only the next commit lets that end be cut off.
     /// </summary>
     internal bool HasJustShrunk => _previousHighWater > _meta.HighWater + (ulong)(2 * GrowthStep / PageSize);
 
@@ -181,9 +182,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
     }
 
-    /// <summary>
-    /// Begins a read transaction on the newest committed state. The state does not change until the transaction ends.
-    /// </summary>
+    /// <summary>Begins a read transaction on the newest committed state, which it sees unchanged until it ends.</summary>
     public BoltReadTransaction BeginRead()
     {
         lock (_readersLock)
@@ -201,7 +200,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     {
         BoltReadTransaction transaction = BeginRead();
 
-        // While the free pages are not known, the transaction finds the used ones from the tree.
+        // While the search for free pages is still running, the transaction must find the used pages from the tree.
         transaction.UsedPages = _search is null ? _free.FindUsed(transaction.HighWater, Pending) : null;
         return transaction;
     }
@@ -274,7 +273,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
 
         try
         {
-            // Windows can shorten or delete the file only now.
+            // Windows cannot shorten or delete a mapped file, so that was put off until the mappings were closed.
             if (_replacedPath is not null)
             {
                 _file.Dispose();
@@ -288,7 +287,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         }
         catch (IOException)
         {
-            // The space is returned at the next start or stop.
+            // This failure only wastes disk space, which the next start or stop tries again to return.
         }
         finally
         {
@@ -306,7 +305,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         string? aside = null;
         if (!_files.CanChangeMappedFiles && _files.FileExists(Path))
         {
-            // Several old files can have readers. A member deletes files with such names when it starts.
+            // The name is unique because several old files can have readers. A starting member deletes such files.
             aside = $"{Path}.tmp.old.{Guid.NewGuid():n}";
             _files.Move(Path, aside);
         }
@@ -316,7 +315,10 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _replacedPath = aside;
     }
 
-    /// <summary>Checks about this many more pages. Only the writing thread may call it, between two transactions.</summary>
+    /// <summary>
+    /// Continues the search for free pages (see <see cref="IsSearching"/>) by checking about <paramref name="pages"/> pages in
+    /// use. Only the writing thread may call it, between two transactions.
+    /// </summary>
     /// <exception cref="BoltException">A page is damaged.</exception>
     public void SearchStep(int pages)
     {
@@ -329,7 +331,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _unfoundCount = 0;
         lock (_readersLock)
         {
-            // Checksums become mandatory only at the next opening: readers of older states may still need pages without one.
+            // Leave _checksums.AreComplete until the next opening: readers of older states may need pages without a checksum.
             _meta = _meta with { IsSealed = search.IsSealed, FreeCount = _free.Count + (ulong)Pending.Count };
         }
 
@@ -337,9 +339,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         Publish();
     }
 
-    /// <summary>
-    /// Frees the pages that a committed transaction has replaced. They are reused once no older reader needs them.
-    /// </summary>
+    /// <summary>Frees the pages that a commit has replaced. They are reused once no older reader needs them.</summary>
     internal void Free(ulong transaction, List<ulong> pages)
     {
         _search?.Exclude(pages);
@@ -439,8 +439,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     }
 
     /// <summary>
-    /// Cuts a piece off the end of the file if it is much longer than needed, and returns false if it is not. Needed are the
-    /// states of both meta pages and those of all open readers. Only the writing thread may call it.
+    /// Cuts up to 1 MiB of <see cref="Surplus"/> off the end of the file, and returns false if there is no surplus. The states of
+    /// both meta pages and of all open readers stay in the file. Only the writing thread may call it.
     /// </summary>
     internal bool Truncate()
     {

@@ -2,10 +2,13 @@ using System.ComponentModel;
 
 namespace Quorate.Storage.Bolt;
 
-/// <summary>A database file is damaged, or a file is not a database.</summary>
+/// <summary>A database file cannot be used: for example, it is damaged, locked, or not a database at all.</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class BoltException(string message, Exception? inner = null) : StorageException(message, inner)
 {
-    /// <summary>What is wrong with the first meta page, in bbolt's words; null for other errors.</summary>
+    /// <summary>
+    /// If neither meta page is valid, what is wrong with the first one, in bbolt's words. It is null if that page could not be
+    /// read because of an I/O error, and for all other errors.
+    /// </summary>
     internal string? MetaPageError { get; init; }
 }

@@ -32,7 +32,7 @@ internal static class BoltFileSetup
         }
     }
 
-    /// <summary>Returns the newer one of the two meta pages that are valid.</summary>
+    /// <summary>Returns the newer meta page, or the only valid one. Throws if neither of the two is valid.</summary>
     public static BoltMeta ReadMeta(IFile file)
     {
         var buffer = new byte[BoltMeta.SizeWithMarks];
@@ -83,8 +83,8 @@ internal static class BoltFileSetup
     }
 
     /// <summary>
-    /// Fills the buffer from the file. Returns false if the file is too short, or if the read failed; then sets
-    /// <paramref name="cause"/>.
+    /// Fills the buffer from the file. Returns false if the file is too short or the read fails. The error of a failed read is
+    /// stored in <paramref name="cause"/>, unless that has an earlier error already.
     /// </summary>
     private static bool TryRead(IFile file, long offset, Span<byte> target, ref IOException? cause)
     {
@@ -165,7 +165,8 @@ internal static class BoltFileSetup
         file.Write(2 * pageSize, content.AsSpan(2 * pageSize));
         file.Sync();
 
-        // Each meta page is written on its own and fits into one sector, so a crash leaves either all or nothing of it.
+        // Each meta page is written on its own, and all its nonzero bytes are in its first sector. So a crash leaves either the
+        // whole page or only zeros.
         file.Write(pageSize, content.AsSpan(pageSize, pageSize));
         file.Write(0, content.AsSpan(0, pageSize));
         file.Sync();

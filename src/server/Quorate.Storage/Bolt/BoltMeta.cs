@@ -16,8 +16,9 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     public const int Size = 64;
 
     /// <summary>
-    /// The size in bytes including the fields that only Quorate has: a mark that every page has a checksum, the id of a
-    /// stored index, a checksum that binds the id to this meta page, and the number of free pages. Other programs write zeros.
+    /// The size in bytes including the fields that only Quorate has: a mark that every page has a checksum, the id of a stored
+    /// index, a checksum that binds the id to this meta page, and the number of free pages. Other programs leave these fields
+    /// zero.
     /// </summary>
     public const int SizeWithMarks = FreeOffset + sizeof(ulong);
 
@@ -31,24 +32,25 @@ internal readonly record struct BoltMeta(int PageSize, ulong Root, ulong FreeLis
     private const int MaxPageSize = 1024 << 14;
     private const ulong SealedMark = 0x6465_6c61_6573_6c61;
 
-    /// <summary>Whether every page of this state ends with a checksum (<see cref="PageChecksums"/>).</summary>
+    /// <summary>Whether every page of this state is known to end with a checksum (<see cref="PageChecksums"/>).</summary>
     public bool IsSealed { get; init; }
 
     /// <summary>
-    /// The id of the file next to the database that describes an earlier state of it; 0 for none. Other programs do not write it,
-    /// so each of their commits invalidates the file.
+    /// The id of the stored index, a file next to the database that caches the key index of an earlier state; 0 for none. Other
+    /// programs do not write this field, so any commit of theirs invalidates that file.
     /// </summary>
     public UInt128 StoredIndexId { get; init; }
 
     /// <summary>
-    /// The number of pages that this state does not use. Every commit frees a page, so 0 can stand for "unknown". The number is
-    /// used only for the quota and the reported sizes, so a wrong one cannot harm any data.
+    /// The number of pages below the high-water mark that this state does not use. It is stored only together with a
+    /// <see cref="StoredIndexId"/>. Every commit frees a page, so 0 can stand for "unknown". The number serves only to compute
+    /// sizes and never decides which pages are reused, so a wrong one cannot harm any data.
     /// </summary>
     public ulong FreeCount { get; init; }
 
     /// <summary>
-    /// Decodes the 64 bytes after the page header. If they are not valid, returns null and sets <paramref name="fault"/> to the
-    /// reason.
+    /// Decodes the bytes after the page header: bbolt's 64 bytes, and Quorate's own fields if the span includes them. If bbolt's
+    /// part is not valid, returns null and sets <paramref name="fault"/> to the reason.
     /// </summary>
     public static BoltMeta? TryRead(ReadOnlySpan<byte> bytes, out string fault)
     {

@@ -10,7 +10,10 @@ internal sealed class BoltNode(bool isLeaf, ulong pageId, ulong pages)
 {
     public bool IsLeaf => isLeaf;
 
-    /// <summary>The page that the node was read from; 0 for a new node.</summary>
+    /// <summary>
+    /// The id of the page that the node was read from. It is 0 for a new node, for the node of an inline bucket, and once the
+    /// transaction has freed the page.
+    /// </summary>
     public ulong PageId { get; set; } = pageId;
 
     public ulong Pages => pages;

@@ -10,12 +10,15 @@ public sealed partial record BoltOptions
     public bool ReadOnly { get; init; }
 
     /// <summary>
-    /// The address space to reserve for the file, in bytes; less if the process may not have so much. If the file grows beyond
-    /// it, the file is mapped again.
+    /// The address space to reserve for the file, in bytes; less if the process may not have so much, or if the system cannot map
+    /// more than the file's length. If the file grows beyond it, the file is mapped again.
     /// </summary>
     public long InitialMapSize { get; init; } = 10L * 1024 * 1024 * 1024;
 
-    /// <summary>The minimum number of bytes by which the file grows.</summary>
+    /// <summary>
+    /// The number of spare bytes that are added whenever the file must grow. While a member's disk space is low, 256 KiB are
+    /// added instead.
+    /// </summary>
     public long GrowthStep { get; init; } = 16 * 1024 * 1024;
 
     /// <summary>The page size of a new file in bytes. An existing file keeps its own.</summary>

@@ -14,16 +14,16 @@ public sealed unsafe partial class BoltReadTransaction
 
     private long _copied;
 
-    /// <summary>The rest of a page that was returned only in part.</summary>
+    /// <summary>The rest of a page of which <c>ReadCopy</c> has so far returned only a part.</summary>
     private ReadOnlyMemory<byte> _left;
 
-    /// <summary>The id of the first page that is not yet checked.</summary>
+    /// <summary>The copy has compared all used pages below this id with their checksums.</summary>
     private ulong _checked;
 
     private BitArray? _starts;
     private BitArray? _used;
 
-    /// <summary><see cref="_used"/> is complete for all pages below this one.</summary>
+    /// <summary><c>FindUsed</c> has marked all used pages below this id in <see cref="_used"/>.</summary>
     private ulong _known = 2;
 
     /// <summary>Marks the pages that belong to this state. If null, the copy finds them from the tree.</summary>
@@ -168,7 +168,10 @@ public sealed unsafe partial class BoltReadTransaction
         return _used;
     }
 
-    /// <summary>Marks the first page of each node of this state. It reads hardly any leaves.</summary>
+    /// <summary>
+    /// Returns a bit for each page, set if a node of this state begins there. The branches say where the leaves begin, so hardly
+    /// any leaf is read.
+    /// </summary>
     internal BitArray FindNodes()
     {
         var starts = new BitArray(checked((int)_meta.HighWater));

@@ -4,7 +4,8 @@ namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// A read transaction: one committed state of the database, which does not change. Keys and values are spans over the
-/// memory-mapped file and are valid until the transaction is disposed. It is thread-safe.
+/// memory-mapped file and are valid until the transaction is disposed. It is thread-safe, except that only one thread at a time
+/// may read a copy with <c>ReadCopy</c> or <c>CopyTo</c>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed unsafe partial class BoltReadTransaction : IDisposable

@@ -20,20 +20,22 @@ public sealed class BoltShrinker(BoltDatabase database)
     private const int PagesPerPlan = 16_384;
 
     /// <summary>
-    /// A plan covers at least one in this many pages of the file. Each plan reads all branches, so the number of plans must not
-    /// grow with the file.
+    /// A plan (one batch of page moves) covers at least one in this many pages of the file, if so many are free. Each plan reads
+    /// all branches, so the number of plans must not grow with the file.
     /// </summary>
     private const int PlansPerFile = 32;
 
-    /// <summary>After the shrinker has given up, this many more pages must become free before it tries again.</summary>
+    /// <summary>
+    /// Free pages make shrinking worthwhile only if there are over this many more than when the shrinker last gave up.
+    /// </summary>
     private const long Slack = 1024;
 
     /// <summary>A plan (one batch of page moves) that shortened the file by fewer pages than this counts as fruitless.</summary>
     private const long Progress = 64;
 
     /// <summary>
-    /// The number of fruitless plans after which the shrinker gives up. One alone proves nothing: a page that was moved becomes
-    /// free only two commits later.
+    /// The shrinker gives up after this many plans (batches of page moves) in a row that have hardly shortened the file. One
+    /// alone proves nothing: a page that was moved becomes free only two commits later.
     /// </summary>
     private const int MaxFruitlessPlans = 3;
 
@@ -50,8 +52,9 @@ public sealed class BoltShrinker(BoltDatabase database)
     private long _unreclaimable;
 
     /// <summary>
-    /// Whether enough space is free to make shrinking worthwhile: an eighth of the file and at least 4 MiB, and more than the
-    /// last attempt was unable to free. On a full disk, it need not be an eighth.
+    /// Whether <c>Step</c> should be called. That is so while planned moves remain or the end of the file is still to be cut off.
+    /// It is also so if more than an eighth of the file is free, and over <c>Slack</c> pages more than the last attempt was
+    /// unable to reclaim. On a full disk, the free part need not be an eighth.
     /// </summary>
     public bool IsWorthwhile()
     {
@@ -65,7 +68,7 @@ public sealed class BoltShrinker(BoltDatabase database)
 
     /// <summary>
     /// Moves up to <paramref name="pages"/> pages in one transaction, or cuts a piece off the free end of the file. Returns false
-    /// if several plans in a row have not shortened the file.
+    /// if it gives up because several batches of moves in a row have hardly shortened the file.
     /// </summary>
     public bool Step(int pages)
     {
@@ -79,7 +82,8 @@ public sealed class BoltShrinker(BoltDatabase database)
             return false;
         }
 
-        // Leave some free pages for the branches above the moved pages. Otherwise the file would grow.
+        // Move at most a quarter as many pages as are free. The branches above the moved pages are rewritten too, and without
+        // free pages for them the file would grow.
         int most = (int)Math.Clamp(FreePages / 4, 1, pages);
         using BoltWriteTransaction transaction = BeginMoving();
         for (int moved = 0, tried = 0; moved < most && tried < pages && _moves.TryDequeue(out PageLocation place); tried++)
@@ -124,7 +128,10 @@ public sealed class BoltShrinker(BoltDatabase database)
         return true;
     }
 
-    /// <summary>Begins a transaction that keeps the stored index, because moving pages changes no content.</summary>
+    /// <summary>
+    /// Begins a transaction that carries over the id of the stored index (the file that caches the key index). That file stays
+    /// valid, because moving pages changes no key or value.
+    /// </summary>
     private BoltWriteTransaction BeginMoving()
     {
         BoltWriteTransaction transaction = database.BeginWrite();

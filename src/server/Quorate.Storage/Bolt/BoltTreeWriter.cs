@@ -58,8 +58,8 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     }
 
     /// <summary>
-    /// Writes a prepared tree, followed by any number of further items. Each level of the tree holds only a few pages of them at
-    /// a time. Returns the id of the root page.
+    /// Writes a tree that <c>Prepare</c> has returned, followed by any number of further items. Only a few pages of those items
+    /// are in memory at a time for each level of the tree. Returns the id of the root page.
     /// </summary>
     /// <param name="appended">
     /// The further items, in ascending order of their keys. The enumerator must already be positioned at the first one.
@@ -84,7 +84,7 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         }
     }
 
-    /// <summary>Encodes the items from start to end into a page.</summary>
+    /// <summary>Encodes the items from index <c>start</c> up to, but not including, <c>end</c> into a page.</summary>
     public static void Fill(Span<byte> page, ulong id, bool isLeaf, List<BoltNode.Item> items, int start, int end)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(page, id);
@@ -187,7 +187,10 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         }
     }
 
-    /// <summary>Writes the page that begins with an item, and advances to the first item of the next page.</summary>
+    /// <summary>
+    /// Writes the page that begins with the item at <paramref name="start"/>, and advances that index to the first item of the
+    /// next page. Returns the first key and the id of the written page.
+    /// </summary>
     private (byte[] Key, ulong Id) WritePage(BoltNode node, ref int start)
     {
         int end = SplitPoint(node, start, out long size);
@@ -235,9 +238,10 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     }
 
     /// <summary>
-    /// Returns the end of the page that begins with the item at <paramref name="start"/>. If the remaining items fit, it takes
-    /// all of them. Otherwise it stops at the fill limit, with at least two items on each side. A large value gets a leaf of its
-    /// own if that wastes no page: it then fits into smaller gaps, and is not copied when its neighbour is deleted.
+    /// Returns the exclusive end index of the page that begins with the item at <paramref name="start"/>. If the remaining items
+    /// fit into one page, it takes all of them. If not, it stops at the fill limit, with at least two items on each side. As an
+    /// exception, a large value gets a leaf of its own if that wastes no page: the leaf then fits into smaller gaps, and the
+    /// value is not copied when its neighbour is deleted.
     /// </summary>
     private int SplitPoint(BoltNode node, int start, out long size)
     {

@@ -101,8 +101,9 @@ public sealed class BoltWriteBucket
     }
 
     /// <summary>
-    /// Moves a page towards the start of the file by marking it as changed. Returns the number of pages moved: 0 if there is no
-    /// free space before it, or if the page has changed since it was located.
+    /// Moves a page towards the start of the file by loading it into the transaction, whose commit then writes it to free pages.
+    /// Returns the number of pages that it occupies, overflow pages included. Returns 0 if it is skipped, because it is no longer
+    /// in the tree or no free run was found before it.
     /// </summary>
     internal int Move(PageLocation place)
     {
@@ -123,7 +124,10 @@ public sealed class BoltWriteBucket
         return node.PageId == place.Page ? (int)node.Pages : 0;
     }
 
-    /// <summary>Merges the leaves below a branch, to fill them again. Returns the number of leaves before the merge.</summary>
+    /// <summary>
+    /// Merges the leaves below a branch into one node, which the commit splits into well-filled pages. Returns the number of
+    /// leaves before the merge; 0 if no branch directly above leaves is found at that location.
+    /// </summary>
     internal int JoinLeaves(PageLocation branch)
     {
         FillPercent = DenseFill;
@@ -161,7 +165,10 @@ public sealed class BoltWriteBucket
         _root = new BoltNode(isLeaf: true, 0, 0);
     }
 
-    /// <summary>Writes the bucket's pages. Returns the value that represents the bucket in the root bucket.</summary>
+    /// <summary>
+    /// Returns the value that represents the bucket in the root bucket. A small bucket is stored inline in that value. For any
+    /// other, this writes the changed pages, and the value has the id of the root page.
+    /// </summary>
     internal byte[] Write()
     {
         BoltTreeWriter writer = new(_transaction, FillPercent);

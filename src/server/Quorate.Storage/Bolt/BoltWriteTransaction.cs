@@ -31,8 +31,8 @@ public sealed partial class BoltWriteTransaction : IDisposable
     public ulong TransactionId => _meta.Transaction + 1;
 
     /// <summary>
-    /// The id of a file that describes an earlier state of the database, to be stored with this commit; 0, the default, for none.
-    /// The caller guarantees that the file and the new state together contain everything that a reader of the file needs.
+    /// The id of the stored index, a file that caches the key index of an earlier state, to be recorded with this commit; 0, the
+    /// default, for none. The caller guarantees that the current key index can be rebuilt from that file and the new state.
     /// </summary>
     public UInt128 StoredIndexId { get; set; }
 
@@ -169,7 +169,9 @@ public sealed partial class BoltWriteTransaction : IDisposable
         return id;
     }
 
-    /// <summary>Whether there is enough free space for a page before its present place in the file.</summary>
+    /// <summary>
+    /// Whether the free run that would be allocated for the node at this page lies before the node's present place.
+    /// </summary>
     internal unsafe bool CanMoveDown(ulong id) =>
         _database.FreePages.HasBelow(id, Page.At(_database, _database.Mapping, id, _meta.HighWater).Pages);
 

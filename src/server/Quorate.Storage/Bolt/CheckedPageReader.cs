@@ -56,9 +56,10 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
     }
 
     /// <summary>
-    /// Checks all pages in file order, which is the fastest order for disks. A place without a valid page may be free space; the
-    /// caller finds that out when it walks the tree, and checks pages that are in use again. Returns an array that has, for the
-    /// first page of each valid leaf, the number of pages that the leaf occupies, and 0 for all other pages.
+    /// Checks all pages in file order, which is the fastest order for disks. An invalid page is not reported here, because it may
+    /// be free space; if it is in use, the caller's walk through the tree reports it. The result is indexed by page id. For the
+    /// first page of each leaf whose checksum was verified, it has the number of pages that the leaf occupies. It has 0 for all
+    /// other pages, including leaves that are too large for one read or have more than 255 pages.
     /// </summary>
     public byte[] CheckInOrder(ulong highWater)
     {

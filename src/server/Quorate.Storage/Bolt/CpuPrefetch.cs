@@ -10,7 +10,10 @@ internal static unsafe class CpuPrefetch
     /// <summary>Beyond this many bytes, the processor recognises a sequential read by itself.</summary>
     private const int MaxPrefetch = 8 * LineSize;
 
-    /// <summary>Hints that bytes will be read soon. It never faults, whatever the address. .NET offers it only on x86.</summary>
+    /// <summary>
+    /// Hints that bytes will be read soon. It never faults, whatever the address. It does nothing except on x86, the only
+    /// processor for which .NET offers the instruction.
+    /// </summary>
     public static void Prefetch(byte* start, int length)
     {
         byte* end = start + Math.Min(length, MaxPrefetch);

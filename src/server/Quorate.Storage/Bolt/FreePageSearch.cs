@@ -12,7 +12,8 @@ namespace Quorate.Storage.Bolt;
 /// search finds it when it reaches the keys of that page.
 /// </remarks>
 /// <param name="highWater">
-/// The high-water mark when the database was opened. All pages from there on are allocated later, so they are known.
+/// The high-water mark when the database was opened. The search ignores the pages from there on: they were allocated since then,
+/// so the database already knows which of them are free.
 /// </param>
 internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
 {
@@ -26,7 +27,7 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
     /// </summary>
     private byte[]? _through;
 
-    /// <summary>Whether all pages so far end with a checksum.</summary>
+    /// <summary>Whether all pages that the search has visited so far end with a checksum.</summary>
     public bool IsSealed { get; private set; } = true;
 
     /// <summary>
@@ -83,14 +84,16 @@ internal sealed class FreePageSearch(BoltDatabase database, ulong highWater)
     }
 
     /// <summary>
-    /// Visits the pages of a tree from the last key on. Returns false if the step ends before the end of the tree.
+    /// Visits the pages of a tree from the key <c>_from</c>, where the previous step stopped, through the key <c>_through</c>.
+    /// Returns false if the step has used up the number of pages in <paramref name="left"/>.
     /// </summary>
     private bool Visit(BoltReadTransaction reader, Page page, int depth, ref long left)
     {
         See(page, depth);
         if (page.IsLeaf)
         {
-            // The step begins with the leaf where the last one stopped. Do not count it: it may be larger than a whole step.
+            // A leaf with no key after _from is the one where the previous step stopped. Do not count it again: it may be larger
+            // than a whole step, and the search would then never advance.
             ReadOnlySpan<byte> last = page.Count == 0 ? default : page.Key(page.Count - 1);
             if (last.SequenceCompareTo(_from) > 0 && (left -= (long)page.Pages) <= 0)
             {

@@ -71,7 +71,9 @@ internal sealed class FreePages
         return start;
     }
 
-    /// <summary>Whether a free run of <paramref name="count"/> pages begins before a page.</summary>
+    /// <summary>
+    /// Whether <c>Allocate</c> would return a run of <paramref name="count"/> pages that begins before the given page.
+    /// </summary>
     public bool HasBelow(ulong page, ulong count) => FindLow(count) < page;
 
     /// <summary>

@@ -26,10 +26,16 @@ public sealed class IncrementalCopy : IDisposable
     private readonly BoltDatabase _database;
     private readonly ConcurrentQueue<PageChanges> _commits = new();
 
-    /// <summary>The first pages of the nodes that were not read yet.</summary>
+    /// <summary>
+    /// A bit for each page id, set if a node begins there that must still be read into a part, for the first time or again after
+    /// <c>Rewind</c>.
+    /// </summary>
     private BitArray _unread = new(0);
 
-    /// <summary>The first pages of the nodes that the target may still lack.</summary>
+    /// <summary>
+    /// A bit for each page id, set if a node begins there that the target may still lack: it is unread, or was read after the
+    /// last <c>Confirm</c>.
+    /// </summary>
     private BitArray _unconfirmed = new(0);
 
     /// <summary>
@@ -46,7 +52,7 @@ public sealed class IncrementalCopy : IDisposable
         database.Committing += Record;
     }
 
-    /// <summary>Writes the records of some parts into the target, without a sync.</summary>
+    /// <summary>Writes each record of the stream into the target file at the record's offset, without a sync.</summary>
     /// <param name="size">The size in bytes that no record may reach beyond.</param>
     /// <exception cref="EndOfStreamException">The stream ends inside a record.</exception>
     /// <exception cref="FormatException">A record is out of bounds.</exception>
@@ -92,7 +98,10 @@ public sealed class IncrementalCopy : IDisposable
         Extend(part, record, state.ReadMetaPages());
     }
 
-    /// <summary>Adds a record after the last page of a state, so that the target reaches its full length.</summary>
+    /// <summary>
+    /// Adds a record with a page of zeros after the last page of a state. Free pages are never sent, so without it the target
+    /// could be shorter than the state.
+    /// </summary>
     public static void ReadEnd(BoltReadTransaction state, MemoryStream part) =>
         Extend(part, BeginRecord(part, state.Size), new byte[state.Database.PageSize]);
 

@@ -120,7 +120,7 @@ internal readonly unsafe struct Page
             int middle = (low + high) >>> 1;
             ReadOnlySpan<byte> other = Key(middle);
 
-            // The first eight bytes nearly always decide: in the largest bucket they are the revision.
+            // The first eight bytes nearly always decide: in "key", the largest bucket, they are the revision.
             int order = hasPrefix && BinaryPrimitives.TryReadUInt64BigEndian(other, out ulong first) && first != prefix
                 ? first.CompareTo(prefix)
                 : other.SequenceCompareTo(key);
@@ -155,9 +155,9 @@ internal readonly unsafe struct Page
     }
 
     /// <summary>
-    /// Guesses the index of a key in a child of this branch. The keys of the largest bucket begin with their revision, and
-    /// revisions are consecutive until a compaction. So the index is often the difference between the key's revision and that of
-    /// the child's first key.
+    /// Guesses the index of a key in a child of this branch. The keys of "key", the largest bucket, begin with their revision,
+    /// and revisions are consecutive until a compaction. So the index is often the difference between the key's revision and that
+    /// of the child's first key.
     /// </summary>
     public ulong GuessIndex(ReadOnlySpan<byte> key, int child) => Count == 0 ? 0 : PrefixOf(key) - PrefixOf(Key(child));
 

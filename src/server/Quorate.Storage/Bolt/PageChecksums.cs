@@ -38,7 +38,10 @@ internal sealed class PageChecksums
     private byte[] _states = [];
     private byte _round = FirstRound;
 
-    /// <summary>Whether every page of the tree has a seal.</summary>
+    /// <summary>
+    /// Whether every page of the tree was known to have a seal (a trailing checksum) when the database was opened. If so, a page
+    /// without one counts as damaged.
+    /// </summary>
     public bool AreComplete { get; set; }
 
     /// <summary>Writes the seal at the end of a page. The content must leave <see cref="Size"/> bytes free.</summary>
@@ -100,7 +103,7 @@ internal sealed class PageChecksums
 
     /// <summary>
     /// Whether a page had no checksum when it was last checked, which means that another program wrote it. It is false for a page
-    /// that was never checked.
+    /// that has not been checked since the database was opened or the page was last written.
     /// </summary>
     public bool IsUnsealed(ulong id) => id < (ulong)_states.Length && (_states[id] & Unsealed) != 0;
 

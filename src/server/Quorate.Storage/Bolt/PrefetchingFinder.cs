@@ -8,7 +8,10 @@ internal sealed class PrefetchingFinder(BoltReadTransaction transaction, BoltBuc
 {
     private Page _branch;
 
-    /// <summary>Finds the leaf of a key, usually without reading it. Keys should come in ascending order.</summary>
+    /// <summary>
+    /// The first stage: finds the id of a key's leaf, usually from a branch alone, and prefetches that leaf. Keys should come in
+    /// ascending order, because a key before the previous one's branch is looked for in the wrong leaf.
+    /// </summary>
     public Place Locate(scoped ReadOnlySpan<byte> key)
     {
         // Stay in the branch of the previous key if possible. For its last child, search from the root, because only the branches

@@ -28,8 +28,9 @@ public static class Crc32C
         ~(Sse42.X64.IsSupported ? Update<Instruction>(~checksum, bytes) : Update<Portable>(~checksum, bytes));
 
     /// <summary>
-    /// Computes four interleaved checksums, each over every fourth word, and combines them. A single one would be slower,
-    /// because each of its steps waits for the previous one. The length must be a multiple of 8 bytes.
+    /// Computes four interleaved checksums, each over every fourth word, and combines them. A single one would be slower, because
+    /// each of its steps waits for the previous one. The result differs from that of <c>Update</c>. The length must be a multiple
+    /// of 8 bytes.
     /// </summary>
     internal static uint Interleaved(ReadOnlySpan<byte> bytes) =>
         Sse42.X64.IsSupported ? Interleaved<Instruction>(bytes) : Interleaved<Portable>(bytes);

@@ -40,10 +40,16 @@ internal sealed class DiskFullRetry
     /// </summary>
     public CancellationToken Began => _began.Token;
 
-    /// <summary>The error for a stream that <see cref="Began"/> has ended. Clients resume it on another member.</summary>
+    /// <summary>
+    /// The error for a watch or other long-lived reading call that is ended because writes are waiting for disk space (see
+    /// <see cref="Began"/>). Its code, Unavailable, lets clients resume the call on another member.
+    /// </summary>
     public static EtcdException StreamError => new(StatusCode.Unavailable, $"etcdserver: {EtcdErrors.SpaceWaitText}");
 
-    /// <summary>Retries a write until it succeeds. Returns false if it may wait no longer.</summary>
+    /// <summary>
+    /// Retries a write that has found the disk full, with a pause before each attempt. Returns true once it succeeds, and false
+    /// if <see cref="Pause"/> refuses to wait any longer.
+    /// </summary>
     /// <param name="attempt">Returns false if the disk is still full.</param>
     public bool Retry(IOException error, Func<bool> attempt)
     {

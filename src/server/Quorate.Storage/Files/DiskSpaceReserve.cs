@@ -5,9 +5,9 @@ namespace Quorate.Storage.Files;
 /// what that frees. A write that finds the disk full gets its space from the reserve, or else waits. It is thread-safe.
 /// </summary>
 /// <remarks>
-/// The free space that a file system reports can be wrong: root may use more, and some file systems compress. So that figure is
-/// used only to set <see cref="IsLow"/> and to refuse very large deletions. <see cref="IsFull"/> becomes true only after a write
-/// has really failed for lack of space.
+/// The free space that a file system reports can be wrong: root may use more, and some file systems compress. So that figure only
+/// guides precautions, such as setting <see cref="IsLow"/> and refusing very large deletions. <see cref="IsFull"/> becomes true
+/// only after a write has really failed for lack of space.
 /// </remarks>
 internal sealed class DiskSpaceReserve
 {
@@ -49,7 +49,7 @@ internal sealed class DiskSpaceReserve
     /// </summary>
     private const long CoreReserve = 8L << 20;
 
-    /// <summary>The reserve grows by this many bytes at a time.</summary>
+    /// <summary><c>Update</c> grows the reserve by at most this many bytes at a time.</summary>
     private const int Piece = 1 << 20;
 
     private readonly IFileSystem _files;
@@ -69,12 +69,12 @@ internal sealed class DiskSpaceReserve
     private volatile bool _hasRunOut;
 
     /// <summary>
-    /// Whether the log has kept a large preallocated segment (see <c>TryKeep</c>). Its space will refill the reserve when it is
-    /// released.
+    /// Whether the log has kept a large preallocated segment (see <c>TryKeep</c>) whose space will refill the reserve when the
+    /// log releases it. It stays false with <c>KeepsOldLog</c>, because segments are then never deleted.
     /// </summary>
     private volatile bool _expectsSegment;
 
-    /// <param name="directory">The directory of the database. It need not exist yet, nor does that of the log.</param>
+    /// <param name="directory">The directory of the database. Neither it nor the log's directory has to exist yet.</param>
     public DiskSpaceReserve(IFileSystem files, string directory, string logDirectory)
     {
         (_files, _directory, _logDirectory, _path) = (files, directory, logDirectory, $"{directory}/{ReserveName}");
@@ -93,12 +93,12 @@ internal sealed class DiskSpaceReserve
 
     public DiskFullRetry Wait { get; } = new();
 
-    /// <summary>Whether old files of the log must stay even if space is low.</summary>
+    /// <summary>Whether old segments of the log must stay even if space is low, because --max-wals is 0 (unlimited).</summary>
     public bool KeepsOldLog { get; init; }
 
     /// <summary>
-    /// Whether the log is certainly on the same disk as the reserve. If it is on another disk, the preallocated space of its
-    /// segment is its only reserve.
+    /// Whether the log is certainly on the same disk as the reserve, which is assumed if the directories of the log and the
+    /// database have the same parent. If the log is on another disk, the preallocated space of its segment is its only reserve.
     /// </summary>
     public bool CoversLog => DurableDirectories.ParentOf(_logDirectory) == DurableDirectories.ParentOf(_directory);
 
@@ -111,20 +111,21 @@ internal sealed class DiskSpaceReserve
     public bool IsNearlyFull => Free < LowMark;
 
     /// <summary>
-    /// Whether the member should use as little space as it can. It becomes true when the disk is nearly full, and stays true
-    /// until <c>HighMark</c> bytes are free.
+    /// Whether the member should use as little space as it can. It becomes true when the disk is nearly full, when a write finds
+    /// it full, or when a reserve file exists at the start. It stays true until <c>Update</c> finds <c>HighMark</c> bytes free.
     /// </summary>
     public bool IsLow => _isLow;
 
     /// <summary>
     /// Whether the disk counts as full: a write has run out of space, and less than three quarters of the reserve's target size
-    /// is left. The rest is needed for writes in flight, deletions and compactions.
+    /// is left. What is left then is needed for writes in flight, deletions and compactions. While a segment of the log is
+    /// expected to refill the reserve, the disk counts as full only once nothing is left.
     /// </summary>
     public bool IsFull => _hasRunOut && Left < Volatile.Read(ref _target) / 4 * 3 && !(_expectsSegment && Left > 0);
 
     /// <summary>
-    /// Whether the disk is clearly not full: either there is no known shortage, or the space that is left equals the reserve's
-    /// target size.
+    /// Whether the disk is clearly not full: either there is no known shortage, or the space in <c>Left</c> is at least the
+    /// reserve's target size.
     /// </summary>
     public bool HasSpace => !_needsSpace || Left >= Volatile.Read(ref _target);
 
@@ -142,8 +143,8 @@ internal sealed class DiskSpaceReserve
         Lendable + Volatile.Read(ref _freePages) + (_needsSpace ? 0 : Math.Min(FreeForDatabase, long.MaxValue / 2));
 
     /// <summary>
-    /// The free space that this member reports to its peers. It is null if the disk is not nearly full, and 0 only while writes
-    /// wait for space. Otherwise it is <see cref="Spare"/>, but at least 1.
+    /// The free bytes that this member reports to its peers. It is 0 only while writes wait for space. Apart from that, it is
+    /// <see cref="Spare"/>, but at least 1, if the disk is nearly full or full, and null if the disk is neither.
     /// </summary>
     public long? Announced => this switch
     {
@@ -153,8 +154,8 @@ internal sealed class DiskSpaceReserve
     };
 
     /// <summary>
-    /// Whether a deletion might need more space than <see cref="Spare"/>. A tombstone is no larger than the row that it deletes,
-    /// so no deletion needs more than the size of the database.
+    /// Whether a deletion might not find enough space: there is a known shortage, or <see cref="Spare"/> is less than the size of
+    /// the database. A tombstone is no larger than the row that it deletes, so no deletion needs more than that size.
     /// </summary>
     public bool IsTight => _needsSpace || Spare < Volatile.Read(ref _size);
 
@@ -172,8 +173,9 @@ internal sealed class DiskSpaceReserve
     private bool IsScarce => _needsSpace || Free < LeastReserve;
 
     /// <summary>
-    /// The maximum size of the reserve in bytes. On a full disk it is above the target, so that the reserve keeps more of what
-    /// the member frees. Space that is given up there may be taken by another program for good.
+    /// The maximum size of the reserve in bytes. While less than <c>LeastReserve</c> is free on the disk, it is above the target,
+    /// so that the reserve keeps more of what the member frees. Space that is given up there may be taken by another program for
+    /// good.
     /// </summary>
     private long Ceiling => _target + (Free < LeastReserve ? LeastReserve : 0);
 
@@ -210,7 +212,11 @@ internal sealed class DiskSpaceReserve
         }
     }
 
-    /// <summary>Frees space for a write that has found the disk full. Returns false if there is nothing to free.</summary>
+    /// <summary>
+    /// Frees a portion of the reserve for a write that has found the disk full. If the reserve is empty, it waits briefly for
+    /// files that are being deleted in the background. Returns whether the write should try again: false if neither can provide
+    /// space, or after 200 attempts.
+    /// </summary>
     /// <param name="attempt">The number of earlier calls for this write.</param>
     public bool TryRelease(int attempt)
     {
@@ -242,7 +248,8 @@ internal sealed class DiskSpaceReserve
     /// enough.
     /// </summary>
     /// <param name="isCompacted">
-    /// Whether the store has no history left to compact. Only a deletion can free space then, so a small one is always allowed.
+    /// Whether the store has no history left to compact. Only a deletion can free space then, so claims of up to an eighth of the
+    /// reserve in total, and at least 64 KiB, are allowed even without spare space.
     /// </param>
     /// <param name="spare">
     /// The bytes that may be claimed, such as the spare space of a quorum of members; null to use <c>Spare</c> of this disk.
@@ -268,7 +275,7 @@ internal sealed class DiskSpaceReserve
     /// </summary>
     public void NoteLogReleased() => _expectsSegment = false;
 
-    /// <summary>Runs an action that deletes files. On a full disk, their space goes to the reserve.</summary>
+    /// <summary>Runs an action that deletes files. While space is scarce, what that frees goes to the reserve.</summary>
     public void Delete(Action delete)
     {
         if (IsScarce)
@@ -281,7 +288,9 @@ internal sealed class DiskSpaceReserve
         }
     }
 
-    /// <summary>Sets a file's length. On a full disk, what that frees goes to the reserve.</summary>
+    /// <summary>
+    /// Sets a file's length. While space is scarce, the file shrinks in steps, and what each step frees goes to the reserve.
+    /// </summary>
     public void SetLength(IFile file, long length)
     {
         for (long end = IsScarce ? file.Length : 0; end > length && IsScarce; end -= Step)
@@ -353,8 +362,8 @@ internal sealed class DiskSpaceReserve
     }
 
     /// <summary>
-    /// Grows the reserve file by one piece and returns true if it is below its target size. Otherwise trims it to <c>Ceiling</c>,
-    /// records that the shortage is over, and returns false. Throws if the disk is full.
+    /// If the reserve file is below its target size, grows it by one piece and returns true. If it has reached that size, trims
+    /// it to at most <c>Ceiling</c>, records that the shortage is over, and returns false. Throws if the disk is full.
     /// </summary>
     private bool TryResize()
     {
@@ -380,8 +389,8 @@ internal sealed class DiskSpaceReserve
     }
 
     /// <summary>
-    /// Extends the reserve file by some bytes. It writes <paramref name="margin"/> more and gives those back, so that this much
-    /// stays free on the disk. Throws if the disk is full, but keeps what it has gained.
+    /// Extends the reserve file by <paramref name="bytes"/>. It writes <paramref name="margin"/> more bytes and gives those back,
+    /// so that this much stays free on the disk. Throws if the disk is full, but keeps what it has gained.
     /// </summary>
     private void Grow(long bytes, int margin)
     {

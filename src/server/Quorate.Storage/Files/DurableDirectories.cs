@@ -22,9 +22,9 @@ public static class DurableDirectories
         files.CreateDirectory(path);
         if (!files.TrySyncParent(path) || OperatingSystem.IsWindows())
         {
-            // The parent may not be accessible: users may create a directory in C:\, but may not open C:\ to flush it, and Unix
-            // has such directories too. Sync the new directory instead. A file system with a journal, such as NTFS or ext4, then
-            // writes its name too.
+            // Sync the new directory itself if its parent may not be opened, and always on Windows. (There, users may create a
+            // directory in C:\, but may not open C:\ to flush it.) A file system with a journal, such as NTFS or ext4, then
+            // writes the directory's name too.
             files.SyncDirectory(path);
         }
     }

@@ -40,7 +40,10 @@ internal static class FileErrors
             : HasCode(error, NoSpace) || HasCode(error, overQuota);
     }
 
-    /// <summary>Whether an error or its cause has a code. As in .NET itself, that is the value of errno on Unix.</summary>
+    /// <summary>
+    /// Whether an I/O error, or an I/O error that caused it, has this code as its <c>HResult</c>. On Unix, the code is the value
+    /// of errno, as in .NET's own exceptions.
+    /// </summary>
     public static bool HasCode(Exception? error, int code) =>
         error is IOException && (error.HResult == code || HasCode(error.InnerException, code));
 

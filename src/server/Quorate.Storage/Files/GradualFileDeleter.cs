@@ -14,7 +14,7 @@ internal static class GradualFileDeleter
     /// </summary>
     public const long Piece = 1 << 20;
 
-    /// <summary>Files up to this size in bytes are freed at once.</summary>
+    /// <summary>Deleted files of up to this many bytes are freed at once, except within <c>FreeNow</c>.</summary>
     private const long Small = 8 * Piece;
 
     /// <summary>
@@ -38,7 +38,9 @@ internal static class GradualFileDeleter
     /// <summary>
     /// Runs an action that deletes files, and then frees their space in small steps on this thread, without pauses.
     /// </summary>
-    /// <param name="run">Runs each step that may free space.</param>
+    /// <param name="run">
+    /// Is given the deletion, and then each truncation, and must run it. So the caller can take the freed space after each one.
+    /// </param>
     public static void FreeNow(Action delete, Action<Action> run)
     {
         List<SafeFileHandle> files = t_urgent = [];
@@ -61,8 +63,9 @@ internal static class GradualFileDeleter
     }
 
     /// <summary>
-    /// Runs an action that deletes or replaces a file, and then frees the old file's space gradually. The task ends when the file
-    /// is closed.
+    /// Runs an action that deletes or replaces a file, and then frees the old file's space gradually. The task ends when the
+    /// background thread has closed the file. If nothing is left to that thread, as for a small file or within <c>FreeNow</c>,
+    /// the task has ended already.
     /// </summary>
     /// <remarks>
     /// Freeing truncates the file, which would destroy the data of another hard link to it. So it is done only if the file had

@@ -25,7 +25,7 @@ public interface IFile : IDisposable
     /// <summary>Truncates the file, or extends it with zeros.</summary>
     void SetLength(long length);
 
-    /// <summary>Extends the file to a length in bytes, and reserves the disk space for it.</summary>
+    /// <summary>Extends the file to a length in bytes, and reserves the disk space for it if possible.</summary>
     void Preallocate(long length);
 
     /// <summary>Makes all earlier writes durable (fdatasync).</summary>
@@ -40,8 +40,8 @@ public interface IFile : IDisposable
     }
 
     /// <summary>
-    /// Tries to take an exclusive advisory lock. Returns false at once if another process holds it.
-    /// <see cref="IDisposable.Dispose"/> releases the lock.
+    /// Tries to take an exclusive advisory lock. Returns false at once if it is held through another open file, usually by
+    /// another process. <see cref="IDisposable.Dispose"/> releases the lock.
     /// </summary>
     bool TryLock(LockKind kind);
 

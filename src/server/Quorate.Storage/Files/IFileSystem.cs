@@ -13,7 +13,7 @@ public interface IFileSystem
     /// <summary>Whether a file can be shortened, replaced and deleted while it is mapped. Windows can only rename it.</summary>
     bool CanChangeMappedFiles => true;
 
-    /// <summary>Opens a file. If it creates the file, the file gets mode 0600.</summary>
+    /// <summary>Opens a file. If it creates the file, the file gets mode 0600 on Unix.</summary>
     IFile Open(string path, OpenMode mode);
 
     bool FileExists(string path);
@@ -23,7 +23,7 @@ public interface IFileSystem
     /// <summary>Returns the names, without the path, of all files and directories in a directory, in ordinal order.</summary>
     IReadOnlyList<string> List(string directory);
 
-    /// <summary>Creates a directory and its parents with mode 0700. Does nothing if the directory exists.</summary>
+    /// <summary>Creates a directory and its parents with mode 0700 on Unix. Does nothing if the directory exists.</summary>
     void CreateDirectory(string path);
 
     void Delete(string path);

@@ -26,7 +26,8 @@ public sealed class LocalFileSystem : IFileSystem
     [FeatureSwitchDefinition("Quorate.PortableFilesOnLinux")]
     private static bool MayBePortable => !AppContext.TryGetSwitch("Quorate.PortableFilesOnLinux", out bool isOn) || isOn;
 
-    // The condition is repeated here so that the native compiler sees that it is false, and leaves PortableFile out.
+    // The condition of IsPortable is repeated here so that the native compiler for Linux sees that it is false, and leaves
+    // PortableFile out of the executable.
     public IFile Open(string path, OpenMode mode) => !OperatingSystem.IsLinux() || (_isPortable && MayBePortable)
         ? new PortableFile(path, mode)
         : new LinuxFile(path, mode);

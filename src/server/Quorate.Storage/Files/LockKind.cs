@@ -2,7 +2,10 @@ using System.ComponentModel;
 
 namespace Quorate.Storage.Files;
 
-/// <summary>The two kinds of file locks that etcd uses. They do not conflict with each other (spec 05 §1.2).</summary>
+/// <summary>
+/// The two kinds of file locks that etcd uses. They do not conflict with each other (spec 05 §1.2), except where both are taken
+/// with flock, as on macOS.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum LockKind
 {

@@ -24,7 +24,7 @@ internal sealed class PortableFile(string path, OpenMode mode) : LocalFile(path,
     {
         if (!OperatingSystem.IsWindows())
         {
-            // On macOS, flock is the only lock that belongs to the open file and not to the process.
+            // Use flock for both kinds. On macOS it is the only lock that belongs to the open file and not to the process.
             return Posix.TryLock(Handle, Path, LockKind.Whole);
         }
 

@@ -10,7 +10,7 @@ internal sealed unsafe class PortableMapping : IFileMapping
 
     public PortableMapping(SafeFileHandle handle, long length)
     {
-        // The view stays valid without the object that it was made from.
+        // The MemoryMappedFile can be disposed at once, because a view stays valid without it.
         using var file = MemoryMappedFile.CreateFromFile(handle, mapName: null, capacity: 0, MemoryMappedFileAccess.Read,
             HandleInheritability.None, leaveOpen: true);
         _view = file.CreateViewAccessor(0, length, MemoryMappedFileAccess.Read);

@@ -84,8 +84,8 @@ internal static unsafe partial class Posix
     }
 
     /// <summary>
-    /// Reserves disk space. Returns false if the file system does not support that. Throws <see cref="IOException"/> if the disk
-    /// is full.
+    /// Reserves disk space for the first <paramref name="length"/> bytes of a file. Throws <see cref="IOException"/> if the disk
+    /// is full. Returns false after any other error, usually because the file system does not support the call.
     /// </summary>
     public static bool TryAllocate(SafeFileHandle handle, string path, long length)
     {

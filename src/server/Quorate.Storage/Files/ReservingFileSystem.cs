@@ -1,9 +1,10 @@
 namespace Quorate.Storage.Files;
 
 /// <summary>
-/// The file system of a member. If a call finds the disk full, it takes space from the reserve of <see cref="DiskSpaceReserve"/>
-/// and retries. Without a reserve, calls for the database, the log and snapshot files wait for free space, and others fail.
-/// It never retries a sync, because a failed one may have dropped its data.
+/// The file system of a member. If opening, writing, resizing or renaming a file finds the disk full, it takes space from the
+/// reserve of <see cref="DiskSpaceReserve"/> and retries. Once the reserve has nothing to give, calls for the database, the log
+/// and snapshot files wait for free space, and others fail. It never retries a sync, because a failed one may have dropped its
+/// data.
 /// </summary>
 internal sealed class ReservingFileSystem(IFileSystem files, DiskSpaceReserve space) : IFileSystem
 {
@@ -126,8 +127,8 @@ internal sealed class ReservingFileSystem(IFileSystem files, DiskSpaceReserve sp
             const int PartSize = DiskSpaceReserve.Portion;
             while (!data.IsEmpty)
             {
-                // Each part ends at a page boundary of the file. A failure between two parts then tears a log record only at a
-                // place where a crash during a single write could tear it too.
+                // Each part but the last ends at a page boundary of the file. A failure between two parts then tears a log record
+                // only at a place where a crash during a single write could tear it too.
                 byte[] part = data[..Math.Min(data.Length, PartSize - (int)(offset % PartSize))].ToArray();
                 owner.Retry(Path, () => file.Write(offset, part));
                 offset += part.Length;

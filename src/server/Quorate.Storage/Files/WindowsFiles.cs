@@ -39,8 +39,8 @@ internal static partial class WindowsFiles
     }
 
     /// <summary>
-    /// Repeats an operation for two seconds while another program has the file open, as virus scanners and indexers do with new
-    /// files. A failed attempt changes nothing.
+    /// Repeats an operation for up to two seconds while another program has the file open, as virus scanners and indexers do with
+    /// new files. A failed attempt changes nothing.
     /// </summary>
     /// <param name="evenIfDenied">True for renaming and deleting, where Windows reports an open file as "access denied".</param>
     public static void Repeat(Action operation, bool evenIfDenied)

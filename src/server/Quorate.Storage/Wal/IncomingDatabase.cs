@@ -25,7 +25,10 @@ public sealed class IncomingDatabase : IDisposable
 
     public IFile File { get; }
 
-    /// <summary>Makes the database durable under the name that the snapshot at an index needs.</summary>
+    /// <summary>
+    /// Makes the database durable under the name "INDEX.snap.db", which belongs to the snapshot at this log index. If a file of
+    /// that name exists already, that file is kept instead.
+    /// </summary>
     /// <exception cref="IOException">The disk has failed. The snapshot must not be used.</exception>
     public void Complete(ulong index)
     {

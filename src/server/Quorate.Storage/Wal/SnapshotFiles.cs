@@ -129,7 +129,10 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
         }
     }
 
-    /// <summary>Deletes temporary files of interrupted transfers and defragmentations (spec 05 §1, §12.3).</summary>
+    /// <summary>
+    /// Deletes temporary files of interrupted transfers and defragmentations (spec 05 §1, §12.3). It keeps the disk space reserve
+    /// and partly received databases whose transfer can continue, although their names begin with "db.tmp" too.
+    /// </summary>
     public void RemoveLeftovers()
     {
         foreach (string name in files.List(directory))
@@ -143,8 +146,8 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
     }
 
     /// <summary>
-    /// Deletes the oldest files, so that at most <paramref name="keep"/> of each kind remain (spec 05 §1.1). Returns the paths of
-    /// the deleted files.
+    /// Deletes the oldest files, so that at most <paramref name="keep"/> of each kind (".snap" and ".snap.db") remain
+    /// (spec 05 §1.1). Returns the paths of the deleted files.
     /// </summary>
     public IReadOnlyList<string> Purge(int keep)
     {

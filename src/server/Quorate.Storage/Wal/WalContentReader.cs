@@ -4,7 +4,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Wal;
 
 /// <summary>Collects the content of a log while its records are read.</summary>
-/// <param name="start">The snapshot after which entries are collected; null to collect only snapshot records.</param>
+/// <param name="start">The snapshot after which entries are collected; null to collect no entries.</param>
 internal sealed class WalContentReader(WalSnapshot? start)
 {
     private ulong? _termAtStart;
@@ -111,7 +111,8 @@ internal sealed class WalContentReader(WalSnapshot? start)
 
         if (entry.Index <= from.Index)
         {
-            // An entry replaces all later ones, even if its own index is covered by the snapshot.
+            // This entry is not collected, because the snapshot covers it. But it has overwritten all entries with a higher index
+            // that were written before it, so those are dropped.
             Entries.Clear();
             return;
         }
@@ -141,8 +142,8 @@ internal sealed class WalContentReader(WalSnapshot? start)
         Snapshots.Add(snapshot);
         LastIndex = Math.Max(LastIndex, snapshot.Index);
 
-        // If the entry at the snapshot's index had another term, the snapshot came from a leader and replaced the log. The
-        // entries read so far are obsolete; if they came back as the end of the log, they would count in elections.
+        // If the log had no entry at the snapshot's index, or one of another term, the snapshot came from a leader and replaced
+        // the log. The entries read so far are obsolete; if they came back as the end of the log, they would count in elections.
         if (start is { Index: > 0 } from && snapshot.Index == from.Index && _termAtStart != snapshot.Term)
         {
             Entries.Clear();

@@ -8,7 +8,8 @@ namespace Quorate.Storage.Wal;
 /// <param name="HardState">The last hard state in the log.</param>
 /// <param name="Entries">The entries in order, without gaps. Of an entry that was overwritten, only the last version.</param>
 /// <param name="WasRepaired">
-/// Whether an incomplete last record was removed. A copy of the damaged segment remains, with the suffix ".broken".
+/// Whether an incomplete last record was removed. Unless disk space was low, a copy of the damaged segment remains, with the
+/// suffix ".broken".
 /// </param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record WalContents(byte[] Metadata, HardState HardState, List<Entry> Entries, bool WasRepaired);

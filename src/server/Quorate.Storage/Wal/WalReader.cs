@@ -26,8 +26,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
     public long Offset { get; private set; } = start;
 
     /// <summary>
-    /// The offset of the last checksum record. It begins the last batch that was synced together. After a restart it is unknown
-    /// whether that sync succeeded.
+    /// The offset of the last checksum record read so far; 0 if there was none. Such a record begins each batch of records that
+    /// are synced together. After a restart it is unknown whether the sync of the log's last batch succeeded.
     /// </summary>
     public long LastBatch { get; private set; }
 
@@ -62,7 +62,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
         int padding = (field >> 63) != 0 ? (int)(field >> 56) & 7 : 0;
         if ((size + padding) % FrameHeader != 0)
         {
-            // A crash cannot leave half of a length on the disk, because its eight bytes are in one sector. So this is damage.
+            // Every record is padded to a multiple of eight bytes, so this length is wrong. A crash cannot leave half of a length
+            // on the disk, because its eight bytes are in one sector. So this is damage.
             throw Damaged($"the length of a record is malformed ({field:x16})");
         }
 
@@ -146,7 +147,8 @@ internal sealed class WalReader(IFile file, bool isLast, uint checksum, long sta
     }
 
     /// <summary>
-    /// Whether the record was only partly written before a crash: then at least one of its sectors still contains only zeros.
+    /// Whether an invalid record looks as if a crash had interrupted its write: its bytes in at least one sector are all zeros,
+    /// as they were before the write.
     /// </summary>
     private bool IsTorn(ReadOnlySpan<byte> record)
     {

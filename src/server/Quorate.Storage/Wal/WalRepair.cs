@@ -5,7 +5,10 @@ namespace Quorate.Storage.Wal;
 /// <summary>Repairs the end of a log after a crash or a failed sync, before anything is appended.</summary>
 internal static class WalRepair
 {
-    /// <summary>Cuts a segment off at an incomplete last record, after keeping a copy of it if there is space.</summary>
+    /// <summary>
+    /// Cuts a segment off at the offset of an incomplete last record. Unless disk space is low, it first copies the whole segment
+    /// to a file with the suffix ".broken".
+    /// </summary>
     public static void RemoveTornRecord(IFileSystem files, IFile segment, long offset)
     {
         if (!ReservingFileSystem.IsLow(files))

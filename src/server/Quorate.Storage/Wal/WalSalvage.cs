@@ -17,7 +17,7 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
     /// </summary>
     private const int HeadLength = 16;
 
-    /// <summary>Whether records were skipped since the last entry that was taken.</summary>
+    /// <summary>Whether records may have been skipped since the last entry that was taken.</summary>
     private bool _hasGap;
 
     public byte[]? Metadata { get; private set; }
@@ -65,7 +65,10 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
         return null;
     }
 
-    /// <summary>Returns the length of a record with its padding, and its checksum; null for other bytes.</summary>
+    /// <summary>
+    /// Returns the length in bytes of a record with its frame header and padding, and its checksum. Returns null if the bytes do
+    /// not look like the beginning of a record.
+    /// </summary>
     private static (long Length, uint Checksum)? ReadHead(ReadOnlySpan<byte> head)
     {
         if (head[Alignment..] is not [0x08, _, 0x10, .. var varint])
@@ -117,7 +120,8 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
 
     private void Take(Entry entry)
     {
-        // An entry of an older term than the database's belongs to a log that a snapshot has replaced.
+        // Drop this entry if the database has applied its index already, or if its term is older than the database's, which means
+        // that it belongs to a log that a snapshot has replaced. In both cases the entries collected before it are obsolete too.
         if (entry.Index <= applied || entry.Term < appliedTerm)
         {
             Entries.Clear();

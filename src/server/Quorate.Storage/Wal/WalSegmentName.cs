@@ -3,8 +3,8 @@ using System.Globalization;
 namespace Quorate.Storage.Wal;
 
 /// <summary>
-/// The file name of a segment. It consists of the segment's sequence number and the lowest index that its entries may have
-/// (spec 05 §1).
+/// The file name of a segment. It consists of the segment's sequence number and the index that followed the log's last entry when
+/// the segment was started, which is 0 for the first segment (spec 05 §1).
 /// </summary>
 internal readonly record struct WalSegmentName(ulong Sequence, ulong Index)
 {

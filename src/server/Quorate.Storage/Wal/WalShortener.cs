@@ -3,16 +3,16 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
 
-/// <summary>Shortens a member's log while free space is low. Otherwise its methods do nothing.</summary>
+/// <summary>Shortens a member's log while free disk space is low. With enough space, its methods do nothing.</summary>
 internal static class WalShortener
 {
     /// <summary>
-    /// At a start, deletes the segments whose entries are all in the database. Applying the other entries may need that space,
-    /// and the next regular snapshot would come only afterwards. A member that waited for space could not apply the compaction
-    /// that would free it.
+    /// At a start with little disk space, saves a snapshot of the database's state, so that the segments whose entries are all in
+    /// the database can be deleted. Applying the remaining entries may need that space, and the next regular snapshot would come
+    /// only afterwards. A member that waited for space could not apply the compaction that would free it.
     /// </summary>
     /// <param name="stored">Describes the durable state of the database.</param>
-    /// <param name="state">The hard state, whose commit index includes that state.</param>
+    /// <param name="state">Raft's hard state. Its commit index must be at least the index of that snapshot.</param>
     public static void Shorten(IFileSystem files, string directory, WriteAheadLog log, SnapshotFiles snapshots,
         Func<Snapshot> stored, HardState state)
     {

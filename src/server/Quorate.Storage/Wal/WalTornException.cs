@@ -1,8 +1,8 @@
 namespace Quorate.Storage.Wal;
 
 /// <summary>
-/// The last record of the last segment is incomplete, because a crash interrupted the write. This is the only kind of damage that
-/// is repaired automatically.
+/// A record is incomplete, and no later batch of synced records follows it in its segment, as when a crash has interrupted the
+/// write. In the last segment, this is the only kind of damage that is repaired automatically.
 /// </summary>
 internal sealed class WalTornException(string message, long offset) : WalException(message)
 {

@@ -7,8 +7,8 @@ public sealed partial class WriteAheadLog
 {
     /// <summary>
     /// Opens a log for reading the entries after a snapshot and for appending. Removes an incomplete last record, and keeps a
-    /// copy of that segment. Any other damage causes a <see cref="WalException"/> that names the file and the offset. All
-    /// returned content is durable.
+    /// copy of that segment unless disk space is low. Any other damage causes a <see cref="WalException"/> that names the file
+    /// and the offset. Unless syncs are disabled, all returned content is durable.
     /// </summary>
     public static (WriteAheadLog Log, WalContents Contents) Open(IFileSystem files, string directory, WalSnapshot start,
         bool unsafeNoSync = false,
@@ -30,8 +30,7 @@ public sealed partial class WriteAheadLog
                 WalReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
                 IFile current = segments[^1].Item2;
 
-                // Clear the space after the last record. Old data there could be mistaken for records once the log has grown up
-                // to it.
+                // Clear the space after the last record, or old data there could later be mistaken for records.
                 long length = Math.Max(current.Length, segmentLimit);
                 current.SetLength(last.Offset);
                 current.Preallocate(LimitOf(files, length));
@@ -117,8 +116,8 @@ public sealed partial class WriteAheadLog
 
     /// <summary>
     /// Returns the snapshots that the log records, oldest first. Leaves out snapshots after the last known commit index: a crash
-    /// between writing the two records can leave one, and it must not be used for a start (spec 05 §2.8). The first result is the
-    /// empty snapshot at index 0, with which every log begins.
+    /// between writing a snapshot's record and the hard state that commits it can leave one, and it must not be used for a start
+    /// (spec 05 §2.8). Until the log's first segment is deleted, the first result is the empty snapshot at index 0.
     /// </summary>
     public static IReadOnlyList<WalSnapshot> Snapshots(IFileSystem files, string directory)
     {

@@ -21,7 +21,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>The default size of a segment in bytes.</summary>
     public const long SegmentSize = 64_000_000;
 
-    /// <summary>The size of a segment in bytes while free space is low.</summary>
+    /// <summary>The size of a segment in bytes while space is low, if the log shares the database's disk.</summary>
     private const long SmallSegmentSize = 4_000_000;
 
     /// <summary>Zeros are written in advance for this many batches of the current size; see <c>ZerosAfter</c>.</summary>
@@ -33,7 +33,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// </summary>
     private const int MaxAhead = 512 * 1024;
 
-    /// <summary>A batch is written in pieces of about this many bytes, since a full heap has no room for a copy of it.</summary>
+    /// <summary>A large batch is written in pieces of about this many bytes, so that it needs no second copy in memory.</summary>
     private const int PieceSize = 256 * 1024;
 
     private readonly IFileSystem _files;
@@ -43,7 +43,7 @@ public sealed partial class WriteAheadLog : IDisposable
     private readonly WalBuffer _buffer = new();
     private long _offset;
 
-    /// <summary>The end of what was written to the current segment, zeros included.</summary>
+    /// <summary>The end offset of the data and zeros in the current segment; 0 until the first write after opening.</summary>
     private long _filled;
 
     /// <summary>Whether a piece of the current batch is in the file, but not synced.</summary>
@@ -67,18 +67,18 @@ public sealed partial class WriteAheadLog : IDisposable
     /// <summary>Disables syncs: a crash of the machine may lose acknowledged writes.</summary>
     public bool UnsafeNoSync { get; init; }
 
-    /// <summary>The size in bytes at which a new segment is started. Each segment reserves this much disk space.</summary>
+    /// <summary>The bytes that a segment reserves, and at which the next one is started. Low disk space may lower it.</summary>
     public long SegmentLimit { get; init; } = SegmentSize;
 
-    /// <summary>The number of bytes written since the log was opened, headers and padding included.</summary>
+    /// <summary>The bytes of appended records that were written since the log was opened, headers and padding included.</summary>
     public long Written { get; private set; }
 
     /// <summary>The number of segments that a restart may still need. They are locked, so that no purge deletes them.</summary>
     public int SegmentCount => _segments.Count;
 
     /// <summary>
-    /// The first index of the second locked segment; the maximum value if there is only one. After a snapshot beyond this index,
-    /// no restart needs the oldest locked segment. Any thread may read it.
+    /// The log index in the name of the second locked segment; the maximum value if only one is locked. After a snapshot beyond
+    /// this index, no restart needs the oldest locked segment. Any thread may read it.
     /// </summary>
     internal ulong SecondSegmentIndex => Volatile.Read(ref _secondSegment);
 
@@ -169,8 +169,8 @@ public sealed partial class WriteAheadLog : IDisposable
         }
         else if (Limit < SegmentLimit && Current.Length == SegmentLimit)
         {
-            // Space is low, but the segment keeps its preallocation. Give back 2 MiB of it, because the snapshot that allows the
-            // older segments to be deleted needs some space.
+            // The limit is reduced because space is low, but the segment has kept its full preallocation. Give back 2 MiB of it,
+            // because the snapshot that allows the older segments to be deleted needs some space.
             Current.SetLength(Math.Max(_offset, SegmentLimit - (2 << 20)));
             WalShortener.Purge(_files, _directory, _segments.Count);
         }
@@ -264,8 +264,7 @@ public sealed partial class WriteAheadLog : IDisposable
     }
 
     /// <summary>
-    /// Ends the current segment and starts the next one. The new segment gets its final name only when its first records are
-    /// durable.
+    /// Ends the current segment and starts the next, which gets its final name once its first records are durable.
     /// </summary>
     private void Cut()
     {
